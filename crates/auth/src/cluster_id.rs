@@ -1,4 +1,4 @@
-//! The identity of a cluster, and so of its fencing domain.
+//! A cluster's identity. Fencing tokens can only be compared within one identity.
 
 use crate::text::bare;
 use std::fmt;
@@ -6,11 +6,11 @@ use std::str::FromStr;
 
 /// Size of a cluster id without its checksum.
 pub const CLUSTER_ID_SIZE_BYTES: usize = 29;
-/// Default time after its creation within which a cluster must be started for the first time.
+/// Default bootstrap window: how soon after its id is created a cluster must first be started.
 pub const BOOTSTRAP_WINDOW_SECONDS: u32 = 15 * 60;
 
 const VERSION: u8 = 1;
-/// Size of the checksum at the end of the text.
+/// Size of the checksum at the end of a cluster id's text form.
 const CHECK_SIZE_BYTES: usize = 4;
 const FINGERPRINT_CONTEXT: &str = "ticketing cluster identity v1";
 const CHECK_CONTEXT: &str = "ticketing cluster id check v1";

@@ -1,11 +1,11 @@
-//! Durations, as the server and the command line read them.
+//! Duration parsing, shared by the server and the command line.
 
 use crate::text::bare;
 use humantime::DurationError;
 use std::time::Duration;
 
-/// Reads numbers with units in any case: `500ms`, `1.5s`, `90M`, `1h30m`. `M` is minutes, where
-/// `humantime` alone would read months.
+/// Parses a duration such as `500ms`, `1.5s`, `90M` or `1h30m`. Units are case-insensitive, so `M`
+/// means minutes, although `humantime` would normally read it as months.
 ///
 /// # Errors
 /// Fails if a number or a unit is missing or unknown, or if the time is too long.

@@ -8,7 +8,7 @@ use std::path::PathBuf;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum TokenFault {
-    /// The line of a token file is a comment, and no other line is a token.
+    /// The token file contains comments but no token.
     #[error("the line begins with #, so it is a comment, and the file has no token")]
     Comment,
     /// The token is empty.
@@ -41,10 +41,10 @@ pub enum TokenError {
         line: usize,
         fault: TokenFault,
     },
-    /// The token file is empty.
+    /// The token file is empty or has only blank lines.
     #[error("token file {} is empty; write one token per line", visible_path(path))]
     FileEmpty { path: PathBuf },
-    /// The token file is too large or has too many lines.
+    /// The token file is too large or has too many tokens.
     #[error(
         "token file {} is too large; it may have {TOKEN_COUNT_MAX} tokens of up to \
          {TOKEN_SIZE_BYTES_MAX} bytes, one per line",

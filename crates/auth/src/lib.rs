@@ -1,5 +1,5 @@
-//! Tokens and cluster identities, and the proofs that clients and nodes authenticate with. It
-//! also has the readers of token and PEM files that the server and the clients share.
+//! Tokens, cluster identities, and the proofs that clients and nodes authenticate with. The server
+//! and the clients also use this crate to read token files and PEM files.
 //!
 //! The crate does no network I/O and reads no clock. The caller builds the message that a proof is
 //! made for, since its layout belongs to the protocol.

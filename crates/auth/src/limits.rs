@@ -1,12 +1,13 @@
-//! Limits of tokens and of files.
+//! Limits on tokens, token files and PEM files.
 
-/// Shortest token. Protocol, "Connection".
+/// Minimum size of a token. Protocol, "Connection".
 pub const TOKEN_SIZE_BYTES_MIN: usize = 16;
-/// Longest token.
+/// Maximum size of a token.
 pub const TOKEN_SIZE_BYTES_MAX: usize = 4096;
-/// Most tokens in a file. Rotation needs two, and each one costs a hash per handshake.
+/// Maximum number of tokens in a file. Rotation needs two, and each costs a hash per handshake.
 pub const TOKEN_COUNT_MAX: usize = 16;
-/// Largest token file: the most tokens of the greatest length in UTF-16, and as much for comments.
+/// Maximum size of a token file. It fits a full set of maximum-length tokens in UTF-16, plus the
+/// same amount of space for comments.
 pub const TOKEN_FILE_SIZE_BYTES_MAX: usize = 4 * TOKEN_COUNT_MAX * TOKEN_SIZE_BYTES_MAX;
-/// Largest PEM file. The bundle of all public authorities has about 250 KiB.
+/// Maximum size of a PEM file. For comparison, the bundle of all public CAs is about 250 KiB.
 pub const PEM_FILE_SIZE_BYTES_MAX: usize = 4 << 20;

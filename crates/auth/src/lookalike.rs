@@ -1,9 +1,10 @@
-//! Texts that stand where a token belongs, but were not meant as one. Others can guess them.
+//! Detects comments, paths and placeholders that were given as a token by mistake. Such tokens are
+//! easy to guess.
 //!
-//! A generated password may have any character at any place. So no single character decides here,
-//! but a shape that random text practically never has.
+//! A generated password can have any character in any position, so the checks never rely on a
+//! single character. They look for patterns that random text practically never matches.
 
-/// What template engines and manuals put around a name.
+/// Delimiters that template engines and manuals put around a placeholder's name.
 const BRACKETS: [(&str, &str); 11] = [
     ("#{", "}"),
     ("$(", ")"),
@@ -17,26 +18,26 @@ const BRACKETS: [(&str, &str); 11] = [
     ("[", "]"),
     ("{", "}"),
 ];
-/// What examples ask their readers to replace, in lower case and without separators.
+/// Typical placeholder phrases in example configurations, in lower case and without separators.
 const PHRASES: [&str; 7] =
     ["changeme", "changethis", "placeholder", "replaceme", "replacewith", "tokenhere", "yourtoken"];
 const EXTENSIONS: [&str; 4] = [".key", ".secret", ".token", ".txt"];
-/// So many hexadecimal digits in a row are no accident.
+/// A `#` followed by at least this many hex digits is treated as a commented-out token.
 const HEX_DIGIT_COUNT_MIN: usize = 32;
 
-/// What a text seems to be.
+/// What a value that was given as a token appears to be instead.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Lookalike {
-    /// Words after a `#`, or a token after a `#`.
+    /// A `#` comment, or a commented-out token.
     Comment,
     /// The path of a file.
     Path,
-    /// What a template or an example has in the place of a token.
+    /// A placeholder from a template or an example.
     Placeholder,
 }
 
 impl Lookalike {
-    /// `None` if the text may well be a token.
+    /// Classifies `text`. Returns `None` if it could be a real token.
     pub fn of(text: &[u8]) -> Option<Self> {
         let text = str::from_utf8(text).ok()?;
         if is_placeholder(text) {
@@ -48,7 +49,7 @@ impl Lookalike {
         }
     }
 
-    /// For messages.
+    /// Returns a description for use in messages, such as "a path".
     pub const fn name(self) -> &'static str {
         match self {
             Self::Comment => "a comment",
@@ -79,7 +80,7 @@ fn is_comment(text: &str) -> bool {
 
 fn is_path(text: &str) -> bool {
     let has_directory = text.contains(['/', '\\']);
-    // Base64 has slashes too, but no dots, and capitals all over.
+    // Base64 can contain slashes too, but it has no dots and mixes upper and lower case at random.
     let is_no_base64 = text.contains(['.', '\\']) || text.to_lowercase() == text || is_words(text);
     let has_extension = EXTENSIONS.iter().any(|extension| text.ends_with(extension));
     text.chars().all(|each| each.is_alphanumeric() || is_separator(each))
@@ -90,19 +91,19 @@ pub(crate) fn is_words(text: &str) -> bool {
     has_only(text, is_word)
 }
 
-/// Such as `shop`, `Shop` and `SHOP`.
+/// Whether `word` is alphabetic and cased like `shop`, `Shop` or `SHOP`.
 fn is_word(word: &str) -> bool {
     word.chars().all(char::is_alphabetic)
         && (word.chars().skip(1).all(char::is_lowercase) || word.to_uppercase() == word)
 }
 
-/// Such as `shopToken`.
+/// Whether `word` is in camel case, like `shopToken`.
 fn is_camel_case(word: &str) -> bool {
     let mut syllables = word.split(char::is_uppercase).skip(1);
     word.chars().all(char::is_alphabetic) && syllables.all(|syllable| syllable.len() > 1)
 }
 
-/// Whether only numbers and such words stand between the separators of a text.
+/// Whether `text` is non-empty and each part between separators is a number or passes `is_word`.
 fn has_only(text: &str, is_word: impl Fn(&str) -> bool) -> bool {
     let is_number = |word: &str| word.bytes().all(|byte| byte.is_ascii_digit());
     !text.is_empty() && text.split(is_separator).all(|word| is_number(word) || is_word(word))

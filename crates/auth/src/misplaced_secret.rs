@@ -1,22 +1,22 @@
-//! Recognises a key or a token that was given instead of the path of its file.
+//! Detects a private key or a token that was given where a file path is expected.
 
 use std::path::Path;
 
-/// `-----BEGIN` as it is, and in Base64. Text before it can shift the encoding in three ways.
+/// `-----BEGIN` in plain text, and in Base64 at each of the three possible byte alignments.
 const PEM_MARKS: [&str; 4] = ["-----BEGIN", "LS0tLS1CRUdJT", "0tLS0tQkVHSU", "tLS0tLUJFR0lO"];
 /// The length of the tokens that `cluster new` and `openssl rand -hex 32` generate.
 const TOKEN_HEX_DIGIT_COUNT: usize = 64;
 
-/// For the programs: whether a path names no file, and looks like the content of a key file or a
-/// token file. No output may show such a path.
+/// Whether `path` doesn't exist and looks like the content of a key file or a token file. Such a
+/// path must never appear in any output.
 pub fn is_misplaced_secret(path: &Path) -> bool {
     let text = path.to_string_lossy();
     (has_pem(&text) || text.lines().any(is_generated_token)) && !path.exists()
 }
 
-/// Whether a text contains PEM, as it is or in Base64.
+/// Whether `text` contains PEM, either plain or Base64-encoded.
 pub(crate) fn has_pem(text: &str) -> bool {
-    // Base64 is often wrapped.
+    // Remove white space, because Base64 is often wrapped across lines.
     let joined: String = text.split_whitespace().collect();
     PEM_MARKS.iter().any(|mark| joined.contains(mark))
 }

@@ -8,10 +8,11 @@ use std::path::Path;
 
 /// Size of a proof, which is one BLAKE3 hash.
 pub const PEER_PROOF_SIZE_BYTES: usize = 32;
-/// Separates these keys from any other use of the same token.
+/// Key derivation context, which separates peer keys from any other use of the same token.
 const KEY_CONTEXT: &str = "ticketing peer token v1";
 
-/// The side that makes a proof. It is part of the proof, so that a proof cannot be reflected.
+/// The side of a connection that makes a proof. The proof covers the side, so an attacker can't
+/// reflect a proof back to its sender.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum PeerSide {
     /// The side that accepted the connection.
@@ -23,13 +24,14 @@ pub enum PeerSide {
 /// The accepted peer tokens, newest first.
 #[derive(Clone)]
 pub struct PeerTokens {
-    /// The first form of each token, then the second forms.
+    /// One derived key per token form (see [`TokenForms`]). The first forms of all tokens come
+    /// before any second forms.
     keys: Vec<[u8; 32]>,
     set: TokenSet,
 }
 
 impl PeerTokens {
-    /// Reads one token from a variable or argument. Error messages call it `name`.
+    /// Reads one token from a variable or argument, which messages refer to as `name`.
     ///
     /// # Errors
     /// Fails if the token is too short or too long, or has several lines.
@@ -45,8 +47,8 @@ impl PeerTokens {
         TokenList::from_file(path).map(Self::new)
     }
 
-    /// Reads the tokens from the content of a file with one token per line, newest first. Error
-    /// messages name the path.
+    /// Like [`Self::from_file`], for content that was already read.
+    /// `path` is only used in messages.
     ///
     /// # Errors
     /// Fails if the content is empty or too large, or contains an invalid token.
@@ -62,19 +64,21 @@ impl PeerTokens {
         Self { keys, set: TokenSet::new(list) }
     }
 
-    /// For the server: returns the same tokens in a form that it can compare with client tokens.
+    /// Returns the peer tokens as a [`TokenSet`], so the server can compare them with client
+    /// tokens.
     #[doc(hidden)]
     pub const fn as_token_set(&self) -> &TokenSet {
         &self.set
     }
 
-    /// Returns the number of tokens, at least one. The forms of a token count as one.
+    /// Returns the number of tokens, at least one.
+    /// A token with two [forms](TokenForms) counts once.
     pub fn count(&self) -> usize {
         self.set.count()
     }
 
-    /// Returns the number of forms, which a dialer tries in turn. The cleaned forms come after all
-    /// literal ones, and are numbered like further tokens.
+    /// Returns the total number of token [forms](TokenForms), which a dialer tries in turn. Second
+    /// (cleaned) forms are indexed like extra tokens, after the first forms of all tokens.
     pub fn form_count(&self) -> usize {
         self.keys.len()
     }
@@ -84,7 +88,8 @@ impl PeerTokens {
         self.set.warnings()
     }
 
-    /// Returns the proof for both hellos: their BLAKE3 hash, keyed with one of the tokens.
+    /// Returns the proof for a handshake: the BLAKE3 hash of `side` and both hello messages, keyed
+    /// with the token at index `token`.
     ///
     /// # Panics
     /// Panics if `token` is not less than [`form_count`](Self::form_count).
@@ -97,7 +102,7 @@ impl PeerTokens {
         *tag(&self.keys[token], side, hellos).as_bytes()
     }
 
-    /// Returns the token that the proof was made with, if any. Takes constant time.
+    /// Returns the index of the token that the proof was made with, if any. Takes constant time.
     pub fn verify(
         &self,
         side: PeerSide,

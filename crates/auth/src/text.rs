@@ -1,19 +1,19 @@
-//! Text as editors, shells and Windows save it.
+//! Handles the encodings, line endings and stray characters that editors and shells produce.
 
 use crate::visible::{QUOTES, is_invisible};
 use std::fs::File;
 use std::io::{self, Read};
 use std::path::Path;
 
-/// Reads at most one byte more than the limit, which shows that the file is too large.
+/// Reads up to `size_bytes_max + 1` bytes. The extra byte lets the caller detect an oversized file.
 pub(crate) fn read_bounded(path: &Path, size_bytes_max: usize) -> io::Result<Vec<u8>> {
     let mut content = Vec::new();
     File::open(path)?.take(size_bytes_max as u64 + 1).read_to_end(&mut content)?;
     Ok(content)
 }
 
-/// Returns the text without its byte order mark, if the content is UTF-16. Without a mark, only
-/// ASCII is recognised.
+/// Decodes `content` if it is UTF-16, and drops the byte order mark. If there is no byte order
+/// mark, UTF-16 is only recognised when all its characters are ASCII.
 pub(crate) fn from_utf16(content: &[u8]) -> Option<String> {
     let is_ascii = |low: usize| {
         let (units, _) = content.as_chunks::<2>();
@@ -31,7 +31,7 @@ pub(crate) fn from_utf16(content: &[u8]) -> Option<String> {
     char::decode_utf16(units.iter().copied().map(unit)).collect::<Result<_, _>>().ok()
 }
 
-/// Returns the lines without their ends: LF, CRLF or CR.
+/// Splits `content` into lines and removes the line endings (LF, CRLF or CR).
 pub(crate) fn lines(content: &[u8]) -> impl Iterator<Item = &[u8]> {
     let ended = content.split_inclusive(|byte| *byte == b'\n');
     ended.flat_map(|line| without_line_end(line).split(|byte| *byte == b'\r'))
@@ -51,14 +51,14 @@ pub(crate) fn without_line_end(text: &[u8]) -> &[u8] {
     text.strip_suffix(b"\r").unwrap_or(text)
 }
 
-/// Whether a character cannot be seen at the start or the end of a text.
+/// Whether `character` is a space or invisible, and so goes unnoticed at either end of a value.
 #[doc(hidden)]
 pub fn is_blank(character: char) -> bool {
     character == ' ' || is_invisible(character)
 }
 
-/// Returns a value without what copying and env files leave around it: white space, invisible
-/// characters and one pair of quotes. Not for paths, which are never rewritten.
+/// Strips what pasting and env files tend to leave around a value: white space, invisible
+/// characters and one pair of quotes. Don't use this for paths, which must stay as given.
 pub fn bare(value: &str) -> &str {
     let value = value.trim_matches(is_blank);
     let inner =
@@ -66,8 +66,8 @@ pub fn bare(value: &str) -> &str {
     inner.map_or(value, |inner| inner.trim_matches(is_blank))
 }
 
-/// Removes outer white space and invisible characters. A line in another encoding, or of random
-/// bytes, loses only ASCII white space and a byte order mark.
+/// Trims white space and invisible characters. If the line isn't valid UTF-8, only ASCII white
+/// space and a byte order mark are trimmed.
 pub(crate) fn trim(line: &[u8]) -> &[u8] {
     match str::from_utf8(line) {
         Ok(text) => text.trim_matches(is_blank).as_bytes(),

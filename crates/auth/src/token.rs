@@ -1,4 +1,4 @@
-//! A client token, and the proof of knowing it.
+//! Client tokens, and the proofs with which a client shows that it knows one.
 
 use crate::error::TokenFault;
 use crate::limits::{TOKEN_SIZE_BYTES_MAX, TOKEN_SIZE_BYTES_MIN};
@@ -34,7 +34,7 @@ impl ClientToken {
         *tag.as_ref().first_chunk().expect("HMAC-SHA-256 gives 32 bytes")
     }
 
-    /// Returns bytes that tell this token from all others. They are no proof for any handshake.
+    /// Returns a unique identifier for this token. It can't be used as a proof in any handshake.
     pub fn id(&self) -> [u8; PROOF_SIZE_BYTES] {
         self.prove(b"token id")
     }

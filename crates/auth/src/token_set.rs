@@ -5,12 +5,13 @@ use crate::token::{ClientToken, PROOF_SIZE_BYTES};
 use crate::token_list::{TokenForms, TokenList};
 use std::path::Path;
 
-/// The accepted tokens, in order. Without authentication, only the empty token.
+/// The accepted tokens, in order. If authentication is disabled, this holds only the empty token.
 #[derive(Clone, Debug)]
 pub struct TokenSet {
-    /// The forms of each token, the literal one first. Neither list is empty.
+    /// The forms of each token, literal before cleaned. There is at least one token, and each has
+    /// at least one form.
     tokens: Vec<Vec<ClientToken>>,
-    /// The line of each token.
+    /// The line number of each token.
     lines: Vec<usize>,
     warnings: Vec<String>,
     is_required: bool,
@@ -23,7 +24,7 @@ impl TokenSet {
         Self { tokens, lines: vec![1], warnings: Vec::new(), is_required: false }
     }
 
-    /// Reads one token from a variable or argument. Messages call it `name`.
+    /// Reads one token from a variable or argument, which messages refer to as `name`.
     ///
     /// # Errors
     /// Fails if the token is too short or too long, or has several lines.
@@ -40,7 +41,8 @@ impl TokenSet {
         TokenList::from_file(path).map(Self::new)
     }
 
-    /// Reads the tokens from the content of such a file. Messages name the path.
+    /// Like [`Self::from_file`], for content that was already read.
+    /// `path` is only used in messages.
     ///
     /// # Errors
     /// Fails if the content is empty or too large, or contains an invalid token.
@@ -56,17 +58,20 @@ impl TokenSet {
         Self { tokens, lines, warnings: list.warnings().to_vec(), is_required: true }
     }
 
-    /// Returns the newest token in its literal form.
+    /// Returns the newest token exactly as it was written, or cleaned if only that
+    /// [form](TokenForms) is valid.
     pub fn newest(&self) -> &ClientToken {
         &self.newest_forms()[0]
     }
 
-    /// Returns the one or two forms of the newest token, in the order in which a client tries them.
+    /// Returns the newest token's literal and cleaned [forms](TokenForms), in the order in which a
+    /// client tries them. Most tokens have only one form.
     pub fn newest_forms(&self) -> &[ClientToken] {
         &self.tokens[0]
     }
 
-    /// Returns the number of tokens, at least one. The forms of a token count as one.
+    /// Returns the number of tokens, at least one.
+    /// A token with two [forms](TokenForms) counts once.
     pub fn count(&self) -> usize {
         self.tokens.len()
     }
@@ -87,18 +92,18 @@ impl TokenSet {
         self.find(message, proof).is_some()
     }
 
-    /// Like [`Self::verify`], and returns the form of the token that made the proof.
+    /// Like [`Self::verify`], but returns the matching token, in the form that made the proof.
     pub fn find(&self, message: &[u8], proof: &[u8; PROOF_SIZE_BYTES]) -> Option<&ClientToken> {
         let matching = self.tokens.iter().flatten().filter(|form| form.accepts(message, proof));
         matching.fold(None, |_, form| Some(form))
     }
 
-    /// Returns for each token the [ids](ClientToken::id) of its forms.
+    /// Returns a list of [ids](ClientToken::id) per token, with one id for each [form](TokenForms).
     pub fn ids(&self) -> Vec<Vec<[u8; PROOF_SIZE_BYTES]>> {
         self.tokens.iter().map(|forms| forms.iter().map(ClientToken::id).collect()).collect()
     }
 
-    /// Returns for each token the number of its line, from 1.
+    /// Returns each token's line number, starting at 1.
     #[doc(hidden)]
     pub fn lines(&self) -> &[usize] {
         &self.lines

@@ -1,24 +1,24 @@
-//! Recognises a URL of the clients where another value belongs. It may have a token.
+//! Detects Ticketing URLs that were given in the wrong setting, and redacts their tokens.
 
 use crate::text::{bare, is_blank};
 use crate::visible::QUOTES;
 
 const SCHEMES: [&str; 2] = ["ticketing://", "ticketings://"];
-/// What messages write where a token belongs. It is too short to be one.
+/// Stands for the token in the example URLs of messages. It is too short to be a real token.
 const PLACEHOLDER: &str = "TOKEN";
 
-/// For the programs: whether a value begins with a scheme of the clients.
+/// Whether `value` begins with `ticketing://` or `ticketings://`, ignoring case, quotes and blanks.
 #[doc(hidden)]
 pub fn is_url(value: impl AsRef<std::ffi::OsStr>) -> bool {
     let value = value.as_ref().to_string_lossy().to_ascii_lowercase();
-    // Of a list in quotes, the first item has only the opening one.
+    // The first item of a quoted list has only the opening quote, which `bare` doesn't remove.
     let is_before_scheme =
         |one| is_blank(one) || QUOTES.iter().any(|(open, _)| open.starts_with(one));
     let value = bare(&value).trim_start_matches(is_before_scheme);
     SCHEMES.iter().any(|scheme| value.starts_with(scheme))
 }
 
-/// For the programs: returns a message with `...` for the token of each URL in it.
+/// Returns `message` with the token of each Ticketing URL replaced by `...`.
 #[doc(hidden)]
 pub fn without_url_tokens(message: &str) -> String {
     let hide = |word: &str| {

@@ -1,24 +1,24 @@
-//! Where a certificate has its dates, names and powers: RFC 5280, sections 4.1 and 4.2.1.
+//! Reads a certificate's validity, names and constraints. See RFC 5280, sections 4.1 and 4.2.1.
 
 use der::asn1::{AnyRef, GeneralizedTime, UtcTime};
 use der::{Decode, Reader, Result, SliceReader, Tag, TagNumber, Tagged};
 use std::net::IpAddr;
 use std::ops::{Range, RangeInclusive};
 
-/// Serial number and algorithm come before the issuer.
+/// The issuer's index in `Signed::fields`, after the serial number and the signature algorithm.
 const ISSUER_POSITION: usize = 2;
 const VALIDITY_POSITION: usize = 3;
 const SUBJECT_POSITION: usize = 4;
 const VERSION: Tag = Tag::ContextSpecific { constructed: true, number: TagNumber(0) };
 const EXTENSIONS: Tag = Tag::ContextSpecific { constructed: true, number: TagNumber(3) };
-/// The identifiers of extensions begin with 2.5.29.
+/// The DER-encoded OID 2.5.29.15. The extension OIDs below also begin with 2.5.29.
 const KEY_USAGE: [u8; 3] = [85, 29, 15];
 const SUBJECT_ALT_NAME: [u8; 3] = [85, 29, 17];
 const BASIC_CONSTRAINTS: [u8; 3] = [85, 29, 19];
 const EXTENDED_KEY_USAGE: [u8; 3] = [85, 29, 37];
-/// Bit 5 of the key usage, counted from the highest.
+/// The `keyCertSign` flag: bit 5 of the key usage, counting from the most significant bit.
 const KEY_CERT_SIGN: u8 = 0x80 >> 5;
-/// The identifiers of purposes: 2.5.29.37.0, and two that begin with 1.3.6.1.5.5.7.3.
+/// The OID of `anyExtendedKeyUsage`, 2.5.29.37.0. The two OIDs below begin with 1.3.6.1.5.5.7.3.
 const ANY_PURPOSE: [u8; 4] = [85, 29, 37, 0];
 const SERVER_AUTH: [u8; 8] = [43, 6, 1, 5, 5, 7, 3, 1];
 const CLIENT_AUTH: [u8; 8] = [43, 6, 1, 5, 5, 7, 3, 2];
@@ -26,17 +26,17 @@ const DNS_NAME: Tag = Tag::ContextSpecific { constructed: false, number: TagNumb
 const URI: Tag = Tag::ContextSpecific { constructed: false, number: TagNumber(6) };
 const IP_ADDRESS: Tag = Tag::ContextSpecific { constructed: false, number: TagNumber(7) };
 
-/// What operators are told about a certificate.
+/// The details of a certificate that are shown to operators.
 #[derive(Debug)]
 pub struct CertificateFields {
     /// The hosts, addresses and URIs that the certificate is for.
     pub names: Vec<String>,
-    /// When it is valid.
+    /// The certificate's validity period.
     pub valid_unix_seconds: Range<u64>,
 }
 
 impl CertificateFields {
-    /// Reads a certificate. Its other fields are skipped, however they are encoded.
+    /// Reads the names and dates from a DER certificate. Other fields are skipped without decoding.
     ///
     /// # Errors
     /// If the dates or the names cannot be read.
@@ -54,25 +54,26 @@ impl CertificateFields {
 /// The side of a connection that presents a certificate.
 #[derive(Clone, Copy, Debug)]
 pub enum Presenter {
-    /// It has dialled.
+    /// The side that opened the connection.
     Client,
-    /// It has accepted the connection.
+    /// The side that accepted the connection.
     Server,
 }
 
 /// What a certificate allows its key to do.
 pub(crate) struct Powers {
-    /// Whether it may sign certificates.
+    /// Whether the key may sign certificates.
     pub(crate) may_sign: bool,
-    /// How many authorities may stand between it and the end of a chain.
+    /// The path length constraint: how many intermediate CAs may follow this one.
+    /// `None` if unlimited.
     pub(crate) depth_max: Option<u64>,
     pub(crate) valid_unix_seconds: RangeInclusive<u64>,
-    /// The identifiers of its extended key usage. `None` allows all.
+    /// The OIDs in the extended key usage extension. `None` allows every purpose.
     purposes: Option<Vec<Vec<u8>>>,
 }
 
 impl Powers {
-    /// Reads a certificate of any version.
+    /// Parses a DER certificate of any X.509 version.
     pub(crate) fn read(certificate: &[u8]) -> Result<Self> {
         let signed = Signed::read(certificate)?;
         let key_usage = signed.extension(KEY_USAGE)?;
@@ -85,7 +86,7 @@ impl Powers {
         let is_ca = if constraints.is_some() {
             constraint(Tag::Boolean).is_some_and(|flag| flag.value() != [0])
         } else {
-            // Old roots have no basic constraints. OpenSSL knows them by the same signs.
+            // Old root CAs have no basic constraints. Recognise them the way OpenSSL does.
             key_usage.is_some() || signed.is_root_of_version_1()?
         };
 
@@ -94,13 +95,13 @@ impl Powers {
         Ok(Self {
             may_sign: is_ca && has_usage != Some(false),
             depth_max: constraint(Tag::Integer).map(|depth| depth.decode_as()).transpose()?,
-            // Some tools let an authority begin before 1970, which `der` cannot express.
+            // Some tools start a CA's validity before 1970, which `der` cannot represent.
             valid_unix_seconds: unix_seconds(start).unwrap_or(0)..=unix_seconds(end)?,
             purposes: purposes.map(|all| all.iter().map(|id| id.value().to_vec()).collect()),
         })
     }
 
-    /// Whether its extended key usage allows this side of a connection.
+    /// Whether the extended key usage allows the presenter's role (TLS client or server).
     pub(crate) fn serves(&self, presenter: Presenter) -> bool {
         let wanted = match presenter {
             Presenter::Client => CLIENT_AUTH,
@@ -114,7 +115,8 @@ impl Powers {
 /// The signed part of a certificate.
 struct Signed<'a> {
     is_version_1: bool,
-    /// Those after the version, which version 1 leaves out.
+    /// The certificate's fields without `version`. X.509 v1 omits that field, so dropping it keeps
+    /// the indices the same.
     fields: Vec<AnyRef<'a>>,
 }
 
@@ -139,13 +141,13 @@ impl<'a> Signed<'a> {
         Ok([at(&validity, 0)?, at(&validity, 1)?])
     }
 
-    /// The content of the extension with this identifier.
+    /// Returns the value of the extension with the OID `wanted`, if present.
     fn extension(&self, wanted: [u8; 3]) -> Result<Option<AnyRef<'a>>> {
         let Some(extensions) = self.fields.iter().find(|field| field.tag() == EXTENSIONS) else {
             return Ok(None);
         };
         for extension in parts(AnyRef::from_der(extensions.value())?)? {
-            // A flag may stand between the two.
+            // The optional `critical` flag comes between the OID and the value.
             if let [id, .., content] = parts(extension)?[..]
                 && id.value() == wanted
             {
@@ -179,7 +181,7 @@ fn unix_seconds(time: AnyRef<'_>) -> Result<u64> {
 fn name(name: &AnyRef<'_>) -> Option<String> {
     let bytes = name.value();
     match name.tag() {
-        // The names are part of a line in the status and in the log.
+        // Escape the name, because it will be printed within a status line or a log line.
         DNS_NAME | URI => Some(bytes.escape_ascii().to_string()),
         IP_ADDRESS => {
             let version_4 = <[u8; 4]>::try_from(bytes).map(IpAddr::from);

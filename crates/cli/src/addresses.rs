@@ -1,5 +1,5 @@
-//! Finds out which addresses accept this client. A node that does not lead can be unreachable or
-//! refuse the token for days, and no call fails until it leads.
+//! Checks which addresses accept this client. Otherwise, a follower that is unreachable or refuses
+//! the token can go unnoticed for days, because calls only fail once it becomes the leader.
 
 use crate::exit::{Code, UNAUTHORIZED, UNREACHABLE};
 use crate::progress::REFUSED;
@@ -8,28 +8,28 @@ use ticketing_client::{Event, split_addresses};
 use tokio::sync::watch;
 use tokio::time::timeout;
 
-/// What an address without a port stands for.
+/// The port used for an address that doesn't specify one.
 const DEFAULT_PORT: &str = ":5225";
 
-/// An address as it was given, and what is known about it.
+/// An address as the user wrote it, and the result of connecting to it.
 #[derive(Clone)]
 pub(crate) struct Address {
     pub(crate) text: String,
-    /// `None` until an attempt to connect has ended. One success counts for good.
+    /// `None` until a connection attempt has finished. Later failures don't overwrite a success.
     outcome: Option<Result<(), String>>,
 }
 
-/// Follows the attempts of brokers to connect.
+/// Tracks the brokers' connection attempts for each address.
 pub(crate) struct Addresses(watch::Sender<Vec<Address>>);
 
 impl Addresses {
-    /// `list` has commas between the addresses.
+    /// Starts tracking the addresses in the comma-separated `list`.
     pub(crate) fn new(list: &str) -> Self {
         let all = split_addresses(list).map(|text| Address { text: text.into(), outcome: None });
         Self(watch::Sender::new(all.collect()))
     }
 
-    /// Returns the listener for the brokers.
+    /// Returns an event listener that records the brokers' connection attempts.
     pub(crate) fn listener(&self) -> impl Fn(&Event<'_>) + use<> {
         let all = self.0.clone();
         move |event| {
@@ -47,7 +47,7 @@ impl Addresses {
         }
     }
 
-    /// Returns all addresses once each was tried, or after this time.
+    /// Waits up to `limit` for every address to be tried, then returns all addresses.
     pub(crate) async fn tried(&self, limit: Duration) -> Vec<Address> {
         let mut all = self.0.subscribe();
         let all_tried = all.wait_for(|all| all.iter().all(|address| address.outcome.is_some()));
@@ -57,13 +57,13 @@ impl Addresses {
 }
 
 impl Address {
-    /// Whether the client's events call it by this name.
+    /// Whether `name`, taken from a client event, refers to this address.
     fn is(&self, name: &str) -> bool {
         let names = [Some(name), name.strip_suffix(DEFAULT_PORT)];
         names.into_iter().flatten().any(|name| name.eq_ignore_ascii_case(&self.text))
     }
 
-    /// Why it cannot be used, and the exit code for that. `None` if it can.
+    /// Returns why the address is unusable and the matching exit code, or `None` if it is usable.
     pub(crate) fn failure(&self) -> Option<(&str, Code)> {
         match &self.outcome {
             Some(Ok(())) => None,

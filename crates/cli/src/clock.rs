@@ -1,8 +1,8 @@
-//! The only file of the command line that reads clocks.
+//! Reads the system clocks and detects wall clock jumps. Other modules only use tokio's clock.
 
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
-/// A shorter jump of the wall clock is not named as the cause of anything.
+/// Wall clock jumps shorter than this are not reported as the reason why a lease ended.
 const JUMP_MIN: Duration = Duration::from_millis(500);
 
 #[expect(clippy::disallowed_methods, reason = "this is clock.rs")]
@@ -16,10 +16,10 @@ pub(crate) fn unix_now() -> Duration {
     SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default()
 }
 
-/// Notices when the wall clock jumps ahead. The client takes that time off the lease, because a
-/// suspension of the machine looks the same.
+/// Detects forward jumps of the wall clock. The client deducts such a jump from the lease, because
+/// it can't be distinguished from the machine having been suspended.
 pub(crate) struct Jumps {
-    /// Just before the wall clock was last read.
+    /// The monotonic time just before `wall` was read.
     looked_at: Instant,
     wall: Duration,
     /// When the last jump was seen, and its length.
@@ -32,7 +32,8 @@ impl Jumps {
     }
 
     pub(crate) fn look(&mut self) {
-        // In this order, a delay between the reads is not taken for a jump.
+        // Read the monotonic clock on both sides of the wall clock, so that a delay between the
+        // reads can't be mistaken for a jump.
         let before = now();
         let wall = unix_now();
         let after = now();
@@ -44,7 +45,7 @@ impl Jumps {
         }
     }
 
-    /// Returns the length of the last jump, if it was at most so long ago.
+    /// Returns the length of the latest jump, if it was seen no more than `time` ago.
     pub(crate) fn within(&mut self, time: Duration) -> Option<Duration> {
         self.look();
         self.last.filter(|(at, _)| now() - *at <= time).map(|(_, jump)| jump)

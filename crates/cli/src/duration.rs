@@ -8,7 +8,7 @@ const FORMAT: &str = "give a number with a unit: ms, s, m or h, as in 30s or 150
 /// Longer times would overflow a clock. Each flag has its own, lower limit.
 const DURATION_MAX: Duration = Duration::from_millis(u64::MAX);
 
-/// The value of a flag. Messages show it as it was typed.
+/// A duration from a flag, with its original text so that messages can show it as it was typed.
 #[derive(Clone, Debug)]
 pub(crate) struct Given {
     pub(crate) time: Duration,

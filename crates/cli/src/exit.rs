@@ -19,17 +19,19 @@ const REJECTED: Code = Code(65);
 pub(crate) const UNREACHABLE: Code = Code(69);
 /// An error on this machine.
 pub(crate) const INTERNAL: Code = Code(70);
-/// The lock was not granted, or too late.
+/// The lock was not granted, or was granted with too little of its lease left.
 pub(crate) const NOT_ACQUIRED: Code = Code(75);
-/// The lock may be held.
+/// The acquire got no definite answer, so the lock may or may not be held.
 pub(crate) const INDETERMINATE: Code = Code(76);
 /// The server refused the token.
 pub(crate) const UNAUTHORIZED: Code = Code(77);
-/// Several single servers answer at one address.
+/// Several independent servers answer at one address.
 pub(crate) const SEVERAL_SERVERS: Code = Code(78);
-/// The server does not allow long holds. Like the one above, a fault in how servers are set up.
+/// The server does not allow long holds. This shares its code with [`SEVERAL_SERVERS`], because
+/// both are server configuration errors.
 const HOLD_REFUSED: Code = Code(78);
-/// The command exited with 0, but the end of the lease had cut its work off. As in `timeout`.
+/// The command exited with 0, but its work was cut short because the lease was ending. `timeout(1)`
+/// uses the same code.
 pub(crate) const CUT_OFF: Code = Code(124);
 /// The command could not be started.
 pub(crate) const CANNOT_START: Code = Code(126);
@@ -72,24 +74,24 @@ impl Failure {
         Self { code, problem: problem.to_string() }
     }
 
-    /// The keys stayed taken. The client's message ends with "the key", and cannot name it.
+    /// The failure for a wait that timed out. Adds the key names, which the client's error lacks.
     pub(crate) fn of_timeout(code: Code, keys: &[String]) -> Self {
         Self::naming(code, Error::Timeout, keys)
     }
 
-    /// The server had no room for the keys.
+    /// The failure for an acquire that the server refused because it was at capacity.
     pub(crate) fn of_busy(keys: &[String]) -> Self {
         Self::naming(NOT_ACQUIRED, format_args!("{}; it refused the key", Error::Busy), keys)
     }
 
-    /// Continues a `problem` that ends with "the key".
+    /// Appends the key names to `problem`, which must end with the words "the key".
     fn naming(code: Code, problem: impl Display, keys: &[String]) -> Self {
         let keys = quoted(keys);
         let plural = if keys.len() == 1 { "" } else { "s" };
         Self::new(code, format_args!("{problem}{plural} {}", keys.join(", ")))
     }
 
-    /// The server has refused keys that follow the key rule.
+    /// The failure for well-formed keys that the server refused: the token has no rights to them.
     pub(crate) fn of_rights(keys: &[String]) -> Self {
         let keys = quoted(keys);
         let (noun, part) = if keys.len() == 1 { ("key", "it") } else { ("keys", "all of them") };
@@ -102,7 +104,7 @@ impl Failure {
     }
 }
 
-/// The distinct keys in their order, each in quotes.
+/// Returns the keys sorted, deduplicated and quoted.
 fn quoted(keys: &[String]) -> Vec<String> {
     BTreeSet::from_iter(keys).iter().map(|key| format!("\"{key}\"")).collect()
 }
@@ -119,7 +121,7 @@ impl From<Error> for Failure {
             Error::HoldRefused => HOLD_REFUSED,
             _ => INTERNAL,
         };
-        // A script cannot call the function that the client advises for a bad key.
+        // Drop the client's advice to use `key_for_name`, which a shell script can't call.
         let text = error.to_string();
         Self::new(code, text.rsplit_once("; key_for_name ").map_or(&*text, |(rule, _)| rule))
     }

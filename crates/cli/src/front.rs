@@ -1,9 +1,9 @@
 //! Splits `ticketing lock` into two processes.
 //!
-//! The *front* is the process that the caller started. It only passes signals on and waits, so a
+//! The *front* is the process that the caller started. It only forwards signals and waits, so a
 //! shell may stop or kill it at any time. Its child, the *keeper*, holds the lock and runs the
-//! command. It leaves the caller's session, so it goes on watching the lease, and it has no other
-//! descendants than the command's.
+//! command. The keeper leaves the caller's session, so it can keep watching the lease when the
+//! caller's job is stopped. Its only descendants are the command's processes.
 
 use crate::descendants::Process;
 use crate::exit;
@@ -15,19 +15,19 @@ use std::os::unix::net::UnixStream;
 use std::os::unix::process::ExitStatusExt;
 use std::process::{ExitCode, ExitStatus};
 
-/// What this process is after [`split`].
+/// The role of this process after [`split`].
 pub(crate) enum Role {
-    /// The system cannot list descendants, so there is one process.
+    /// The process wasn't split, because the system can't track descendants or no command is run.
     Alone,
     Front(Front),
     Keeper(Keeper),
 }
 
-/// What the keeper knows of the front.
+/// The keeper process's link to its parent, the front process.
 pub(crate) struct Keeper {
-    /// Brings the front's signals, and ends with the front.
+    /// Receives the signals that the front process forwards. Reaches EOF when the front exits.
     pub(crate) relay: UnixStream,
-    /// The front at its start.
+    /// The front process's details, read just before the fork.
     pub(crate) front: Process,
 }
 
@@ -36,11 +36,11 @@ pub(crate) struct Front {
     relay: UnixStream,
     awaited: SignalSet,
     is_session_leader: bool,
-    /// The terminal, if this process began in its foreground.
+    /// The controlling terminal, if this process started in the foreground.
     terminal: Option<Terminal>,
 }
 
-/// Starts the keeper. It must be called before any thread is started.
+/// Forks the keeper process if the system supports it. Must be called before any thread is started.
 pub(crate) fn split() -> io::Result<Role> {
     let Some(front) = Process::own() else { return Ok(Role::Alone) };
     if !sys::can_adopt_orphans() {
@@ -56,7 +56,7 @@ pub(crate) fn split() -> io::Result<Role> {
     let before = awaited.block();
     let Some(keeper) = sys::fork()? else {
         before.set_as_mask();
-        // `pkill ticketing` then reaches only the front.
+        // Rename the keeper, so that `pkill ticketing` only matches the front process.
         sys::set_name(c"lock-keeper");
         return Ok(Role::Keeper(Keeper { relay: keepers_end, front }));
     };
@@ -72,13 +72,13 @@ impl Keeper {
 }
 
 impl Front {
-    /// Passes signals on until the keeper ends, and returns its exit code.
+    /// Forwards signals to the keeper process until it exits, and returns its exit code.
     pub(crate) fn run(mut self) -> ExitCode {
         let mut is_interrupted = false;
         let status = loop {
             let (number, origin) = self.awaited.wait();
             if number != libc::SIGCHLD {
-                // A parent that sends INT itself expects an exit code.
+                // If our parent sent the SIGINT, it expects an exit code, not death by signal.
                 is_interrupted |= number == libc::SIGINT && origin != Origin::Parent;
                 self.pass_on(number, origin);
             } else if let Some(status) = self.reap() {
@@ -92,21 +92,22 @@ impl Front {
 
         let code = exit::of_status(status);
         if is_interrupted && code == exit::of_signal(libc::SIGINT) {
-            // A shell ends its loop or script only if its child died of the signal.
+            // After Ctrl-C, a shell only aborts its loop or script if the child died of SIGINT.
             sys::die_of(libc::SIGINT);
         }
         code.into()
     }
 
     fn pass_on(&mut self, number: i32, origin: Origin) {
-        // The kernel signals a whole job, except that a hangup goes to the session's leader alone.
+        // Terminal signals reach the whole job, except a hangup, which goes to the session leader.
         let is_hangup = number == libc::SIGHUP && self.is_session_leader;
         let has_reached_job = origin == Origin::Kernel && !is_hangup;
-        // This fails if the keeper has just ended.
+        // The write fails if the keeper has just exited, which is harmless.
         let _ = self.relay.write(&[Received { number, has_reached_job }.encode()]);
     }
 
-    /// Reaps all children: the first process of a container inherits those of others.
+    /// Reaps all exited children, and returns the keeper's status if it is among them. There can be
+    /// other children, because PID 1 in a container inherits orphans.
     fn reap(&self) -> Option<ExitStatus> {
         let mut found = None;
         while let Reaped::Child { id, status } = sys::reap() {

@@ -12,7 +12,7 @@
 //! # Ok::<(), clap::Error>(())
 //! ```
 
-// These macros panic if writing fails. See messages.rs.
+// `print!` and `eprint!` panic if writing fails. See messages.rs.
 #![deny(clippy::print_stderr, clippy::print_stdout)]
 #![deny(unsafe_code)]
 
@@ -63,7 +63,7 @@ pub fn definition() -> clap::Command {
 
 /// Runs the program. It must be called before any thread is started.
 pub fn main() -> ExitCode {
-    // New threads inherit the signal mask.
+    // Unblock SIGCHLD before starting any thread, because threads inherit the signal mask.
     sys::expect_children();
 
     let arguments = Arguments::read();
@@ -136,8 +136,8 @@ fn run(
     code.into()
 }
 
-/// The examples of the client's released READMEs compile. They are here because the client's
-/// published package has no files from outside its folder.
+/// Checks that the examples in the client's released READMEs still compile. The check is here
+/// because the client's published package can't include files from outside its folder.
 #[cfg(doctest)]
 #[doc = include_str!("../../../conformance/compatibility/examples/37c7201.md")]
 #[doc = include_str!("../../../conformance/compatibility/examples/672a9c0.md")]

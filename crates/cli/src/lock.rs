@@ -18,7 +18,8 @@ use ticketing_client::{Broker, Error, ErrorCode, ReleaseOutcome, TicketSet};
 use tokio::sync::Notify;
 use tokio::time::Instant;
 
-/// Time for the holder of the lock to give it up, when it has met the probe of a waiting call.
+/// Minimum wait for the lock while probing the minimum-hold key. If our probe makes the lock's
+/// holder skip its run, this gives it time to release the lock to us.
 const WAIT_MIN: Duration = Duration::from_secs(1);
 const TOO_LATE: &str = "the lock was granted with too little of its lease left, so the command \
                         was not run; try again, or give a shorter --budget";
@@ -39,12 +40,13 @@ pub(crate) async fn run(
     let minimum_hold = |time| MinimumHold::of(&lock.keys(), time, lock.skip_exit_code.into());
     let minimum_hold = lock.hold_min.as_ref().map(minimum_hold).transpose()?;
 
-    // The default name has the process that the caller started, which takes an operator's signals.
+    // The default client name shows the PID of the process that the caller started, because that is
+    // the process an operator should signal.
     let pid = keeper.as_ref().map_or_else(std::process::id, Keeper::front_pid);
     #[cfg_attr(windows, allow(unreachable_code, reason = "Windows has no keeper"))]
     let (relay, front) = keeper.map(|keeper| (keeper.relay, keeper.front)).unzip();
 
-    // From here on, signals do not end this process.
+    // From here on, signals such as SIGTERM are caught instead of terminating this process.
     let mut signals = Signals::listen(relay)?;
     let children = signals::listen_to_children()?;
 
@@ -71,7 +73,8 @@ pub(crate) async fn run(
     let (ticket, processes) = match started {
         Ok(started) => started,
         Err(outcome) => {
-            // Nothing has run, so another host may. Closing waits for these releases.
+            // The command never ran, so release the locks to let another host run it. `close` waits
+            // for the releases.
             drop(held);
             broker.close().await;
             return outcome;
@@ -84,16 +87,17 @@ pub(crate) async fn run(
         release(ticket, messages).await;
     }
 
-    // Closing the broker first keeps the dropped tickets from being released: the marker must stay,
-    // remaining processes may still use the protected resource, and an unanswered release has
-    // taken long enough.
+    // Close the broker first, so that dropping the tickets doesn't release them. The minimum hold
+    // must stay, surviving processes may still be using the protected resource, and if the release
+    // above got no answer, we have waited long enough.
     broker.close().await;
     drop(held);
     Ok(end.code)
 }
 
-/// What the client's name may show of the command's first word. By mistake, that word can be a
-/// whole line in quotes or an assignment, and both may contain secrets.
+/// Returns the part of the command's first word that is safe to show in the client name. By
+/// mistake, that word can be a whole quoted command line or an assignment, which may contain
+/// secrets.
 fn shown_program(word: &OsStr) -> PathBuf {
     if Path::new(word).is_file() {
         return word.into();
@@ -103,7 +107,7 @@ fn shown_program(word: &OsStr) -> PathBuf {
 }
 
 impl Held {
-    /// Takes the lock, then the marker. Returns the lock if the command may start.
+    /// Acquires the lock, then the minimum hold, if any. Returns the lock if the command may start.
     async fn acquire(
         &mut self,
         broker: &Broker,
@@ -147,8 +151,11 @@ impl Held {
     }
 }
 
-/// Waits for the lock, and returns the result of that. Fails as soon as the marker shows another
-/// run. A holder of the lock that misses the marker because of a probe leaves its run to this call.
+/// Waits for the lock while probing the minimum-hold key. The inner result is that of the acquire.
+/// The outer one is an error as soon as a probe finds another run, so that this run is skipped.
+///
+/// If a probe keeps the lock's holder from getting the minimum-hold key, that holder skips its run
+/// and leaves the job to this call.
 async fn wait_unless_skipped(
     broker: &Broker,
     lock: &Lock,
@@ -159,7 +166,8 @@ async fn wait_unless_skipped(
     let begin = Instant::now();
     let left = || lock.whole_wait().saturating_sub(begin.elapsed());
 
-    // An immediate try has a time of its own to find a server. Here the wait sets that.
+    // First try without queueing. Such an acquire has its own time limit for finding a server, so
+    // retry it or cut it short to match the wait that the user asked for.
     loop {
         let result = tokio::select! {
             biased;
@@ -168,7 +176,7 @@ async fn wait_unless_skipped(
         };
         match result {
             Err(Error::Timeout) => break,
-            // A refused token is not tried for days.
+            // Don't retry a refused token for the whole of `--wait-max`, which can be days.
             Err(Error::Unauthorized) if lock.wait_max.is_some() => return Ok(result),
             Err(cause @ (Error::NoLeader | Error::NotConnected { .. } | Error::Unauthorized))
                 if !left().is_zero() =>
@@ -192,13 +200,14 @@ async fn wait_unless_skipped(
 }
 
 fn variables(ticket: &TicketSet, terms: &Terms, lock: &Lock) -> Vec<Variable> {
-    // The end of a long hold moves, and an inherited time would be taken for it.
+    // A long hold has no fixed deadline. Unset the variable in that case, so that the command
+    // doesn't mistake an inherited value for its own deadline.
     let valid_before = (!terms.is_long_hold()).then(|| unix_end(ticket).as_millis().to_string());
     let mut variables = vec![
         (FENCING_TOKEN_VARIABLE, Some(ticket.token().to_string())),
         ("TICKETING_VALID_BEFORE", valid_before),
-        // The command gets no tokens by default, not even that of a server which shares this
-        // environment, because its children and its crash reports would have them too.
+        // By default the command gets no tokens, because they would leak to its children and crash
+        // reports. That includes the peer token of a server that shares this environment.
         ("TICKETING_PEER_TOKEN", None),
     ];
     let url = lock.settings.url_for_command(lock.pass_token);

@@ -9,13 +9,13 @@ use std::thread;
 use std::time::Duration;
 use ticketing_auth::{visible, without_url_tokens};
 
-/// Time to write the remaining messages before the program exits.
+/// How long to wait at exit for the remaining messages to be written.
 const FLUSH_LIMIT: Duration = Duration::from_secs(2);
 
-/// The writing thread.
+/// A handle to the thread that writes messages to standard error.
 pub(crate) struct Messages {
     queue: Sender<String>,
-    /// Closed when the thread ends.
+    /// Disconnects when the writer thread exits.
     written: Receiver<()>,
 }
 
@@ -34,30 +34,30 @@ impl Messages {
         Ok(Self { queue, written })
     }
 
-    /// Writes one line with the program's name.
+    /// Queues a one-line message, prefixed with the program's name.
     pub(crate) fn say(&self, problem: impl Display) {
         self.write(line(problem));
     }
 
-    /// Writes text as it is.
+    /// Queues `text` to be written unchanged.
     pub(crate) fn write(&self, text: String) {
         let _ = self.queue.send(text);
     }
 
-    /// Waits for the thread for a limited time.
+    /// Waits up to [`FLUSH_LIMIT`] for the queued messages to be written.
     pub(crate) fn finish(self) {
         drop(self.queue);
         let _ = self.written.recv_timeout(FLUSH_LIMIT);
     }
 }
 
-/// Writes a message without the thread.
+/// Writes a message directly, for use when the writer thread isn't running.
 pub(crate) fn say_now(problem: impl Display) {
     write_now(&line(problem));
 }
 
 fn line(problem: impl Display) -> String {
-    // Keys, paths and the names of commands may contain anything.
+    // Escape and redact the message, because keys, paths and command names can contain anything.
     format!("ticketing: {}\n", visible(without_url_tokens(&problem.to_string())))
 }
 

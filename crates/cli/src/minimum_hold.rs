@@ -1,8 +1,8 @@
-//! The minimum hold: a second lock, the *marker*, which is left to its lease. While it is held,
-//! later calls skip their run.
+//! Implements `--hold-min` with a second lock, on the *minimum-hold key*, which is left to expire
+//! instead of being released. While that key is held, later calls skip their run.
 //!
-//! Only a call that starts its command keeps the marker. A call that waits for the lock may never
-//! run, so it only *probes* the marker: it takes it and releases it at once.
+//! Only a call that starts its command keeps the minimum-hold key. A call that is waiting for the
+//! main lock may never run, so it only *probes* the key: it acquires and immediately releases it.
 
 use crate::duration::{Given, write};
 use crate::exit::{Code, Failure, USAGE};
@@ -13,17 +13,18 @@ use ticketing_client::{AcquireOptions, Broker, Error, ErrorCode, TicketSet};
 use ticketing_wire_codec::limits::KEY_SIZE_BYTES_MAX;
 use tokio::time::{sleep, timeout};
 
-/// Appended to each key.
+/// Appended to each key to form its minimum-hold key.
 const SUFFIX: &str = "#min";
-/// The shortest lease, in case a call dies during its probe.
+/// The lease for probing the minimum-hold key. As short as possible, in case we die holding it.
 const PROBE_LEASE: Duration = Duration::from_secs(1);
-/// The shortest wait, in which the probes of other calls end.
+/// The protocol's shortest non-zero wait, used to queue behind other calls that are only probing
+/// the minimum-hold key.
 const PROBE_WAIT: Duration = Duration::from_secs(1);
 
 pub(crate) struct MinimumHold {
     keys: Vec<String>,
     lease: Duration,
-    /// The exit code if the marker is held.
+    /// The exit code for a run that is skipped because the minimum-hold key is held.
     skipped: Code,
 }
 
@@ -51,8 +52,10 @@ impl MinimumHold {
         Ok(Self { keys: hold_keys, lease: hold_min.time, skipped })
     }
 
-    /// Takes the marker for a run. The caller must hold the lock itself. A call that `waits` also
-    /// waits for the probes of others; any other call leaves its run to the one that probes.
+    /// Acquires the minimum-hold key for a run. The caller must already hold the main lock.
+    ///
+    /// Another call may be probing the key. If `waits` is set, this waits for the probe to finish.
+    /// Otherwise this run is skipped, which leaves the job to the probing call.
     pub(crate) async fn acquire(&self, broker: &Broker, waits: bool) -> Result<TicketSet, Failure> {
         self.take(broker, self.lease, waits).await.map_err(|error| match error {
             Error::Timeout => self.skip(),
@@ -62,18 +65,19 @@ impl MinimumHold {
         })
     }
 
-    /// Fails if the minimum of another run is not over, or if one begins before `stop`. That run
-    /// may outlast its minimum, so a look at the marker after the wait would not find it.
+    /// Probes the minimum-hold key until `stop` completes, and fails if another run holds it. One
+    /// check after the wait wouldn't be enough, because the other run may outlast its minimum hold.
     ///
-    /// It looks twice in each minimum, so it can miss a run if it gets no grant for half of that.
+    /// The key is probed twice per `--hold-min` period, so a run can be missed if the server grants
+    /// nothing for half of that period.
     pub(crate) async fn watch(&self, broker: &Broker, stop: impl Future) -> Result<(), Failure> {
         let mut stop = pin!(stop);
         loop {
-            // A probe is never cancelled, because it could then be in the way of this call's run.
+            // Never cancel a probe: it could leave the key held and block this call's own run.
             match self.take(broker, PROBE_LEASE, true).await {
                 Ok(probe) => drop(probe.release().await),
                 Err(Error::Timeout) => return Err(self.skip()),
-                // The wait for the lock decides whether an outage ends the call.
+                // Ignore outages here. The wait for the main lock decides whether to give up.
                 Err(_) => {}
             }
             tokio::select! {
@@ -93,8 +97,8 @@ impl MinimumHold {
         let take =
             |wait| broker.acquire_set(&self.keys, AcquireOptions::new().wait(wait).lease(lease));
         match take(Duration::ZERO).await {
-            // A lease ends an eighth late. So the marker of a run whose minimum is not over
-            // outlasts this time, and the probe of another call does not.
+            // Wait a tenth of the lease, so that another call's probe can finish. An active minimum
+            // hold can't expire in that time, because the server adds an eighth to every lease.
             Err(Error::Timeout) if waits => {
                 timeout(self.lease / 10, take(PROBE_WAIT)).await.unwrap_or(Err(Error::Timeout))
             }

@@ -12,11 +12,11 @@ use ticketing_auth::visible;
 use ticketing_client::{AcquireOptions, Broker, Error, ErrorCode};
 use tokio::time::sleep;
 
-/// Short, because the release may fail.
+/// The lease for test locks. It is short, so that the key is soon free again if a release fails.
 const LEASE: Duration = Duration::from_secs(5);
 /// How long `--all` waits for a silent address: longer than connecting and a handshake may take.
 const ALL_LIMIT: Duration = Duration::from_secs(16);
-/// The same for a warning.
+/// How long to wait for a silent address before warning about it, when `--all` isn't given.
 const WARNING_LIMIT: Duration = Duration::from_secs(1);
 const SEVERAL: &str = "several servers answer at this address: one key was granted twice, so locks \
                        exclude nothing; run one server behind it, or a cluster whose nodes each \
@@ -45,7 +45,7 @@ async fn check_addresses(
 ) -> Result<(), Failure> {
     let tried = addresses.tried(if ping.all { ALL_LIMIT } else { WARNING_LIMIT }).await;
 
-    // Otherwise the error of the measurement says the same.
+    // If no address is usable, skip the warnings: the measurement will report the same problem.
     let is_any_usable = tried.iter().any(|address| address.failure().is_none());
     for address in &tried {
         let text = &address.text;
@@ -136,7 +136,7 @@ fn millis(duration: Duration) -> String {
     format!("{:.3}", duration.as_secs_f64() * 1000.0)
 }
 
-/// Returns false if the reader has closed the pipe, as `head` does.
+/// Prints a line. Returns `false` if the reader has closed the pipe, as `head` does.
 fn print(line: &str) -> Result<bool, Failure> {
     match writeln!(io::stdout(), "{line}") {
         Ok(()) => Ok(true),

@@ -1,5 +1,5 @@
-//! Tells a terminal why `ticketing lock` has no lock yet. Scripts and logs are only told of a
-//! refused token, and of an outage during a long wait.
+//! Reports why `ticketing lock` is still waiting. If standard error isn't a terminal, only a
+//! refused token and outages during a long wait are reported.
 
 use crate::args::Lock;
 use crate::duration::Given;
@@ -13,24 +13,24 @@ use ticketing_client::{Broker, Error, Event};
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep};
 
-/// Shorter waits are not reported.
+/// The interval between progress checks. Waits shorter than this are not reported.
 const SILENT_WAIT: Duration = Duration::from_millis(300);
-/// A connection that has neither failed nor succeeded is not reported before this time.
+/// How long the first connection attempts may stay unanswered before that is reported.
 const SILENT_CONNECT: Duration = Duration::from_secs(2);
-/// After such a wait the error comes soon enough, so no warning says the same before it.
+/// Waits up to this long get no warning about a refused token, because the error follows soon.
 const SHORT_WAIT: Duration = Duration::from_secs(3);
-/// The client's reason for a connection whose handshake was refused.
+/// Text in the client's disconnect reason that shows that the server refused the handshake.
 pub(crate) const REFUSED: &str = "refused the token";
 
-/// The last news of each address: connected, or why not.
+/// The latest state of each address: `Ok` if connected, otherwise the reason for the failure.
 type States = BTreeMap<String, Result<(), String>>;
 
-/// Follows the connections of a broker.
+/// Tracks the state of a broker's connections.
 #[derive(Clone, Default)]
 pub(crate) struct Progress(watch::Sender<States>);
 
 impl Progress {
-    /// Returns the listener for the broker.
+    /// Returns an event listener that records the broker's connection changes.
     pub(crate) fn listener(&self) -> impl Fn(&Event<'_>) + use<> {
         let states = self.0.clone();
         move |event| {
@@ -43,7 +43,8 @@ impl Progress {
         }
     }
 
-    /// Reports that the program waits, or that it has no connection, and each change between them.
+    /// On a terminal, reports whether we are waiting for the lock or for a connection, and reports
+    /// again whenever that changes.
     pub(crate) async fn report(&self, lock: &Lock, messages: &Messages) -> Infallible {
         if !io::stderr().is_terminal() {
             pending::<()>().await;
@@ -51,7 +52,7 @@ impl Progress {
 
         let begin = Instant::now();
         let mut said = None;
-        // The protocol has whole seconds.
+        // Round up, because the protocol counts waits in whole seconds.
         let seconds = lock.whole_wait().as_millis().div_ceil(1000);
         let longest =
             lock.wait_max.as_ref().map_or_else(|| format!("{seconds}s"), Given::to_string);
@@ -77,13 +78,13 @@ impl Progress {
         }
     }
 
-    /// Reports the first refusal of the token, to scripts too. The acquire goes on, because the
-    /// server may be about to read a new token.
+    /// Warns once if the token is refused, even without a terminal. The acquire keeps trying,
+    /// because the server may be about to load a new token.
     pub(crate) async fn report_refusal(&self, lock: &Lock, messages: &Messages) -> Infallible {
         if lock.whole_wait() > SHORT_WAIT {
             let is_refusal =
                 |state: &Result<_, String>| state.as_ref().is_err_and(|why| why.contains(REFUSED));
-            // While another node accepts the token, the call may well succeed.
+            // Don't warn while any node accepts the token, because the call may still succeed.
             let is_refused = |states: &States| {
                 states.values().any(is_refusal) && !states.values().any(Result::is_ok)
             };
@@ -97,7 +98,7 @@ impl Progress {
     }
 }
 
-/// Reports each outage during a long wait, to scripts too.
+/// Reports each outage during a long wait, even without a terminal.
 pub(crate) async fn report_outages(broker: &Broker, messages: &Messages) -> Infallible {
     let mut warnings = broker.divert_warnings();
     while let Some(warning) = warnings.recv().await {
@@ -106,7 +107,7 @@ pub(crate) async fn report_outages(broker: &Broker, messages: &Messages) -> Infa
     pending().await
 }
 
-/// The addresses, each with its reason.
+/// Lists the addresses that aren't connected, each with the reason.
 fn failures(states: &States, lock: &Lock) -> String {
     if states.is_empty() {
         return format!("{}: no answer", lock.settings.hosts());

@@ -1,15 +1,17 @@
-//! Finds out whether several single servers answer at one address, as behind a load balancer.
+//! Detects several independent servers behind one address, such as that of a load balancer.
 
 use std::time::Duration;
 use ticketing_client::{AcquireOptions, Broker, Error, ReleaseOutcome};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, timeout_at};
 
-/// Connections that are compared. Two equally likely servers are missed once in 128 times.
+/// How many connections to test. With two equally likely servers, the chance that all connections
+/// reach the same one is 1 in 128.
 pub(crate) const CONNECTION_COUNT: usize = 8;
 /// Time to wait for the first connection.
 const READY_LIMIT: Duration = Duration::from_secs(5);
-/// Further time for the others. The token may have a limit of connections.
+/// How long to wait for the remaining connections after the first. They may never succeed if the
+/// token has a connection limit.
 const OTHERS_LIMIT: Duration = Duration::from_secs(1);
 
 /// Returns the brokers that could connect, at least one, and closes the others.
@@ -29,7 +31,7 @@ pub(crate) async fn connected(brokers: &[Broker]) -> Result<Vec<&Broker>, Error>
     Ok(ready.into_iter().map(|index| &brokers[index]).collect())
 }
 
-/// Tries the key over each connection. Returns whether two held it at the same time.
+/// Tries to acquire `key` through each broker. Returns whether two held it at the same time.
 pub(crate) async fn grant_twice(
     brokers: &[&Broker],
     key: &str,
@@ -54,6 +56,6 @@ pub(crate) async fn grant_twice(
         }
     }
 
-    // A second grant is right if the first had ended, with its lease or in a restart.
+    // A second grant is legitimate if the first one had expired or was lost in a server restart.
     Ok(ticket.release().await? == ReleaseOutcome::Released && is_granted_again)
 }

@@ -12,13 +12,15 @@ use ticketing_client::{
     Broker, BrokerBuilder, Error, Tls, split_addresses, url_paths, url_without_token,
 };
 
-/// Holds the token. There is no flag for it, because other users can see command lines.
+/// The environment variable for the token.
+/// It has no flag, because other users can see command lines.
 pub(crate) const TOKEN_VARIABLE: &str = "TICKETING_TOKEN";
-/// May hold the token too.
+/// The environment variable for the server's URL, which may include the token.
 pub(crate) const URL_VARIABLE: &str = "TICKETING_URL";
-/// Set for the command of `ticketing lock`.
+/// The environment variable in which `ticketing lock` passes the fencing token to its command.
 pub(crate) const FENCING_TOKEN_VARIABLE: &str = "TICKETING_FENCING_TOKEN";
-/// The client's message without its words on a colon, which it cannot leave out.
+/// The message of `Error::Unauthorized`, without the hint about a colon in the URL's token that the
+/// client always includes.
 const REFUSED: &str = "the server refused the token, or its cluster has another fingerprint; check \
                        the client's token and fingerprint";
 
@@ -72,7 +74,8 @@ pub(crate) struct Settings {
     pub(crate) has_default_address: bool,
 }
 
-/// Whether `TICKETING_URL` is set, and neither is a URL of ours nor has one with a token in it.
+/// Whether `TICKETING_URL` seems to be set for another program: its value isn't a Ticketing URL,
+/// and doesn't contain one with a token either.
 pub(crate) fn has_foreign_url() -> bool {
     env::var_os(URL_VARIABLE).is_some_and(|value| {
         let text = value.to_string_lossy();
@@ -80,7 +83,7 @@ pub(crate) fn has_foreign_url() -> bool {
     })
 }
 
-/// Returns the token and the hosts of a URL.
+/// Returns the `TOKEN@HOSTS` part of a URL.
 fn authority(url: &str) -> &str {
     url.split(['/', '?']).nth(2).unwrap_or_default()
 }
@@ -99,7 +102,8 @@ impl TlsMode {
 }
 
 impl Settings {
-    /// Reads the token, and warns of what is odd about it and about the paths.
+    /// Returns a broker builder for these settings. Reads the token, and warns about likely
+    /// mistakes in the token and the file paths.
     pub(crate) fn builder(&self, messages: &Messages) -> Result<BrokerBuilder, Failure> {
         self.refuse_misplaced_url()?;
         if self.has_default_address && io::stderr().is_terminal() {
@@ -140,7 +144,8 @@ impl Settings {
 
         let tokens = self.tokens();
         if let Some(url) = &self.url {
-            // The URL is compared with the path of a token file, not with its content.
+            // `url_flag` checks the URL for conflicts with the other settings. It compares token
+            // files by path, so pass the path rather than the content.
             builder = match (&self.token_file, &tokens) {
                 (Some(path), _) => builder.token_file(path),
                 (None, Ok(Some(tokens))) => builder.token_set(tokens.clone()),
@@ -162,19 +167,20 @@ impl Settings {
         Ok(builder)
     }
 
-    /// The addresses as they were given, for a message.
+    /// Returns the server addresses as the user wrote them, separated by commas.
     pub(crate) fn hosts(&self) -> String {
         let Some(url) = &self.url else { return self.addresses.join(",") };
         authority(&url_without_token(url).unwrap_or_else(|| bare(url).to_owned())).to_owned()
     }
 
-    /// Whether the URL has the form `name:TOKEN@` of other services.
+    /// Whether the URL has credentials of the form `name:TOKEN@`, as other services' URLs do.
     fn has_colon_in_token(&self) -> bool {
         let parts = self.url.as_deref().and_then(|url| authority(url).rsplit_once('@'));
         parts.is_some_and(|(token, _)| token.contains(':'))
     }
 
-    /// The message does not quote the value, because it may have a token.
+    /// Fails if a URL was given to a flag other than `--url`. The error doesn't quote the value,
+    /// which may contain a token.
     fn refuse_misplaced_url(&self) -> Result<(), Failure> {
         let is_no_address = |list: &String| list.contains("://") || list.contains('@');
         let settings = [
@@ -196,8 +202,9 @@ impl Settings {
         }
     }
 
-    /// Returns the URL for a command. Even without its token it is passed on, so that a nested call
-    /// does not take its locks from another server at the default address.
+    /// Returns the URL for the command's environment, without its token unless `passes_token`. The
+    /// URL is always passed on, so that a nested `ticketing` call doesn't fall back to the default
+    /// address and take its locks from a different server.
     pub(crate) fn url_for_command(&self, passes_token: bool) -> Option<String> {
         let url = self.url.as_ref()?;
         match url_without_token(url) {
@@ -225,7 +232,7 @@ impl Settings {
         tokens.map(Some).map_err(usage)
     }
 
-    /// Adds the remedy if a token is missing.
+    /// Converts a client error into a [`Failure`], adding advice if the token is missing.
     pub(crate) fn explain(&self, error: Error) -> Failure {
         let is_refused = error == Error::Unauthorized;
         let mut failure = Failure::from(error);
@@ -234,13 +241,13 @@ impl Settings {
         } else if is_refused && !self.has_colon_in_token() {
             failure.problem = REFUSED.into();
         } else if failure.problem.contains(" without a token: ") {
-            // The client refuses an address beyond loopback before it connects.
+            // Without a token, the client rejects non-loopback addresses before it even connects.
             failure.problem.extend(self.outer_remedy().map(|remedy| format!("; {remedy}")));
         }
         failure
     }
 
-    /// Returns what a refusal by the server means, if no token was given.
+    /// Returns the message for a refused handshake if no token was configured, otherwise `None`.
     fn missing_token(&self) -> Option<String> {
         let url = self.url.as_deref().unwrap_or_default();
         let is_in_url = url_without_token(url).is_some() || url_paths(url).0.is_some();
@@ -255,14 +262,16 @@ impl Settings {
         Some(format!("the server needs a token and none was given{other_cause}; {remedy}"))
     }
 
-    /// Returns the remedy for a missing token, if an outer `ticketing lock` may have kept it.
+    /// Suggests `--pass-token` if we are running under another `ticketing lock`, which may have
+    /// removed the token from the environment.
     fn outer_remedy(&self) -> Option<String> {
         env::var_os(FENCING_TOKEN_VARIABLE)?;
         let name = if self.url.is_some() { "the token" } else { TOKEN_VARIABLE };
         Some(format!("the outer `ticketing lock` passes {name} on only with --pass-token"))
     }
 
-    /// Refuses contradictory settings, which would give less security than the user expects.
+    /// Returns the TLS mode. Fails on contradictory settings, which could give less security than
+    /// the user expects.
     fn tls(&self) -> Result<Option<Tls>, Failure> {
         let mode = match (self.tls, &self.tls_ca) {
             (None, Some(path)) => return Ok(Some(Tls::CaFile(path.clone()))),

@@ -15,17 +15,18 @@ use tokio::time::Instant;
 
 pub(crate) use libc::{SIGCONT, SIGHUP, SIGINT, SIGKILL, SIGQUIT, SIGTERM};
 
-/// Tells that a child has ended.
+/// A SIGCHLD listener, which wakes up when a child exits.
 pub(crate) type Children = Signal;
 
 const FORWARDED: [i32; 6] = [SIGTERM, SIGINT, SIGHUP, SIGQUIT, libc::SIGUSR1, libc::SIGUSR2];
-/// Marks [`Received::has_reached_job`] in the byte that the front sends.
+/// The bit that encodes [`Received::has_reached_job`] in a relayed signal byte.
 const REACHED_BIT: u8 = 0x80;
-/// A signal that reaches both front and keeper within this time was sent once, to every process.
+/// If the front and keeper processes get the same signal within this time, it counts as one signal
+/// that was sent to every process.
 const COPY_WINDOW: Duration = Duration::from_secs(5);
 
-/// Returns the forwarded signals. Those that were ignored when this process started stay ignored,
-/// also by the command.
+/// Returns the signals to forward. Signals that were ignored when this process started are left
+/// out, and stay ignored in the command too.
 pub(crate) fn forwarded() -> impl Iterator<Item = i32> {
     FORWARDED.into_iter().filter(|number| !sys::is_ignored(*number))
 }
@@ -35,11 +36,11 @@ pub(crate) fn asks_to_end(number: i32) -> bool {
     matches!(number, SIGTERM | SIGINT | SIGHUP | SIGQUIT | SIGKILL)
 }
 
-/// A signal to this program. It is KILL if the front has died.
+/// A signal that this program received. The death of the front process is reported as SIGKILL.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Received {
     pub(crate) number: i32,
-    /// Whether the terminal sent it to all processes of the caller's job.
+    /// Whether the terminal sent the signal to every process in the caller's job.
     pub(crate) has_reached_job: bool,
 }
 
@@ -60,12 +61,13 @@ enum Target {
     Keeper,
 }
 
-/// Recent signals that have reached only one of the two processes.
+/// Recent signals that have reached either the front process or the keeper, but not both.
 #[derive(Default)]
 struct Unpaired(Vec<(i32, Target, Instant)>);
 
 impl Unpaired {
-    /// Notes a signal. Returns whether it is the copy of one that the other process has got.
+    /// Records a signal. Returns `true` if it duplicates one that recently reached the other
+    /// target.
     fn is_copy(&mut self, number: i32, target: Target, now: Instant) -> bool {
         self.0.retain(|(_, _, at)| now - *at < COPY_WINDOW);
         let original = self.0.iter().position(|(n, other, _)| *n == number && *other != target);
@@ -77,7 +79,7 @@ impl Unpaired {
     }
 }
 
-/// Listens to the forwarded signals of this process and of its front.
+/// Listens for signals to forward, whether sent to this process or relayed by the front process.
 pub(crate) struct Signals {
     listeners: Vec<(i32, Signal)>,
     relay: Option<UnixStream>,
@@ -92,7 +94,7 @@ impl Signals {
         Ok(Self { listeners, relay, unpaired: Unpaired::default() })
     }
 
-    /// Returns the next signal. One that was sent to both processes counts once.
+    /// Waits for the next signal. A signal sent to both the front and the keeper is returned once.
     pub(crate) async fn next(&mut self) -> Received {
         loop {
             let (signal, target) = poll_fn(|cx| self.poll_both(cx)).await;

@@ -14,11 +14,11 @@ use std::time::Duration;
 use ticketing_client::TicketSet;
 use tokio::time::{Instant, sleep};
 
-/// Time for killed processes to disappear.
+/// How long to wait for processes to disappear after SIGKILL.
 const KILLED_WINDOW: Duration = Duration::from_secs(1);
-/// Time between checks for processes whose end sends no signal to this one.
+/// How often to poll for the exit of processes that aren't our children, and so raise no SIGCHLD.
 const POLL_PERIOD: Duration = Duration::from_millis(20);
-/// Time between looks at the lease, which gets shorter if the machine was suspended.
+/// How often to recheck the remaining lease, which can drop suddenly if the machine is suspended.
 const LEASE_PERIOD: Duration = Duration::from_millis(500);
 
 /// The result of running the command.
@@ -49,7 +49,8 @@ pub(crate) struct Supervisor<'a> {
     reach: Reach,
     /// The last signal that asked the command to end.
     interruption: Option<i32>,
-    /// Whether KILL is sent. It is repeated, because a process may fork while it is being found.
+    /// Whether to keep sending SIGKILL. Once isn't enough, because a process may fork while we are
+    /// listing the descendants.
     is_killing: bool,
     jumps: Jumps,
 }
@@ -78,9 +79,10 @@ impl<'a> Supervisor<'a> {
         }
     }
 
-    /// Must not return early: the processes would continue without the lock.
+    /// Supervises the command until its processes have exited or been killed. This must not return
+    /// early, or they would keep running without the lock.
     pub(crate) async fn run(mut self) -> End {
-        // The code that replaces the command's 0, because its work was not finished.
+        // If the work was cut short, this is the exit code to report when the command exits with 0.
         let unfinished = if self.wait_for_command().await {
             self.wait_for_rest().await
         } else {
@@ -100,7 +102,7 @@ impl<'a> Supervisor<'a> {
         End { code, is_over }
     }
 
-    /// Returns false if the command still runs when it is time for TERM.
+    /// Waits for the command to exit. Returns `false` if it is still running when SIGTERM is due.
     async fn wait_for_command(&mut self) -> bool {
         self.processes.reap();
         while self.processes.status().is_none() {
@@ -108,7 +110,7 @@ impl<'a> Supervisor<'a> {
             if left.is_zero() {
                 return false;
             }
-            // A long hold can be lost at any time.
+            // Also wake up when the lease ends, because a long hold can be lost at any time.
             let lease_end = self.ticket.lease_end();
             tokio::select! {
                 () = self.pause(left.min(LEASE_PERIOD)) => {}
@@ -118,8 +120,9 @@ impl<'a> Supervisor<'a> {
         true
     }
 
-    /// Lets the processes that the command left behind finish, then terminates them: they may
-    /// still use what the lock protects. Returns a code if the lease or a signal cut that short.
+    /// Gives the processes that the command left behind time to finish, then terminates them,
+    /// because they may still be using the protected resource. Returns an exit code if the end of
+    /// the lease or a signal cut the wait short.
     async fn wait_for_rest(&mut self) -> Option<Code> {
         let status = self.processes.status().expect("the command has ended");
         let cause = self.interruption.take().or(ending_signal(status).filter(|n| asks_to_end(*n)));
@@ -127,7 +130,8 @@ impl<'a> Supervisor<'a> {
             self.reach = Reach::All;
         }
 
-        // What was not forwarded to them may have reached them in another way.
+        // Even if we didn't forward the signal to the remaining processes, they may have received
+        // it another way, so let them finish in that case too.
         let recipients = self.terms.recipients;
         let may_finish = cause.is_none() || status.success() || recipients != Recipients::All;
 
@@ -154,14 +158,14 @@ impl<'a> Supervisor<'a> {
         self.interruption.map(exit::of_signal)
     }
 
-    /// Terminates all processes because the lease is ending. That is final, even if a long hold is
-    /// confirmed again.
+    /// Terminates all processes because the lease is ending. This is final, even if a renewal of
+    /// the long hold succeeds in the meantime.
     async fn cut_off(&mut self, action: &str) {
         self.reach = Reach::All;
         let jump = self.jumps.within(self.terms.lease);
         let (cause, advice) = self.terms.ending(self.ticket, jump);
         self.messages.say(format_args!("{cause}: {action}; {advice}"));
-        // No grace time would help a lock that has ended without notice.
+        // If the lock was lost without warning, there is no time left for a grace period.
         let is_sudden = self.terms.is_long_hold() || jump.is_some();
         let is_lost = is_sudden && self.ticket.remaining().is_zero();
         if !is_lost && !self.terminate(Termination::CutOff).await {
@@ -169,7 +173,7 @@ impl<'a> Supervisor<'a> {
         }
     }
 
-    /// Sends TERM and waits for the grace time. Returns whether the processes have ended.
+    /// Sends SIGTERM and waits up to the grace period. Returns whether the processes have exited.
     async fn terminate(&mut self, termination: Termination) -> bool {
         if !self.terms.until_kill(self.ticket).is_zero() {
             match termination {
@@ -189,7 +193,7 @@ impl<'a> Supervisor<'a> {
             }
 
             self.pause(left.min(POLL_PERIOD)).await;
-            // Near the end, a search would only delay KILL.
+            // Close to the deadline, scanning for processes again would only delay SIGKILL.
             if termination == Termination::Stop && left > POLL_PERIOD {
                 self.processes.complete_stop(self.reach);
             }
@@ -197,7 +201,8 @@ impl<'a> Supervisor<'a> {
         true
     }
 
-    /// Returns whether the processes have ended.
+    /// Sends SIGKILL repeatedly for up to [`KILLED_WINDOW`].
+    /// Returns whether the processes are gone.
     async fn kill(&mut self) -> bool {
         self.is_killing = true;
         let begin = Instant::now();
@@ -214,7 +219,7 @@ impl<'a> Supervisor<'a> {
         false
     }
 
-    /// Waits until a child ends, a signal was forwarded, or the time is over.
+    /// Waits until a child exits, a signal arrives and is forwarded, or `time` has passed.
     async fn pause(&mut self, time: Duration) {
         if self.is_killing {
             self.processes.signal(SIGKILL, self.reach);
@@ -243,7 +248,7 @@ impl<'a> Supervisor<'a> {
             (SIGKILL, _) | (SIGTERM, Recipients::All) => Reach::All,
             (_, Recipients::None) => return,
             (_, Recipients::Command) => Reach::Command,
-            // The command may handle these and go on, and then needs its daemons.
+            // Spare daemons, which the command still needs if it handles the signal and continues.
             (SIGINT | SIGHUP | SIGQUIT, Recipients::All) => Reach::Session,
             (_, Recipients::All) => Reach::Group,
         };

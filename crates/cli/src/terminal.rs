@@ -1,10 +1,10 @@
-//! The foreground of the controlling terminal.
+//! Manages the foreground process group of the controlling terminal.
 
 use crate::sys;
 use std::fs::File;
 use std::os::fd::AsFd;
 
-/// The terminal in whose foreground this process began.
+/// The controlling terminal of a process that started in the foreground.
 pub(crate) struct Terminal(File);
 
 impl Terminal {
@@ -18,8 +18,8 @@ impl Terminal {
         sys::set_foreground(self.0.as_fd(), group).is_ok()
     }
 
-    /// Takes the terminal back from a group that has ended, such as that of a killed shell. A
-    /// script that called this program could not read from it otherwise.
+    /// Takes the terminal back if its foreground process group is gone, for example after a shell
+    /// was killed. Otherwise, a script that called this program couldn't read from the terminal.
     pub(crate) fn take_back_if_abandoned(&self) {
         if !sys::has_group(sys::foreground(self.0.as_fd())) {
             self.give_to(sys::own_group());

@@ -1,4 +1,5 @@
-//! There is one process. If it is killed, the system ends the command's job.
+//! On Windows, `ticketing lock` isn't split into two processes. If it is killed, the system
+//! terminates everything in the command's job object.
 
 use std::convert::Infallible;
 use std::io;

@@ -1,4 +1,4 @@
-//! `ticketing lock` on Windows: `job`, and the counterparts of the modules for Unix.
+//! Windows support for `ticketing lock`: job objects, and counterparts of the Unix-only modules.
 
 pub(crate) mod front;
 mod job;

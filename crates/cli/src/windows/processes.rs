@@ -1,4 +1,4 @@
-//! The command and its descendants: starts them, asks them to end, kills them.
+//! Starts the command, and stops or kills it together with its descendants.
 
 use super::job::Job;
 use super::signals::{Received, SIGCONT, SIGKILL, SIGTERM};
@@ -14,10 +14,11 @@ use windows_sys::Win32::System::Threading::{CREATE_NEW_PROCESS_GROUP, CREATE_SUS
 /// The exit code of a killed command, as in a Unix shell.
 const KILLED: u32 = 128 + SIGKILL as u32;
 
-/// A variable of the command. Without a value, it is removed.
+/// An environment variable for the command. A value of `None` unsets it.
 pub(crate) type Variable = (&'static str, Option<String>);
 
-/// A part of the command's processes. Each is the whole job here, so no daemon stays.
+/// Which of the command's processes to signal or wait for. On Windows every variant means the whole
+/// job object, so no daemon survives.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Reach {
     Command,
@@ -33,7 +34,8 @@ pub(crate) struct Processes {
 }
 
 impl Processes {
-    /// Starts the command in a job, and in a group of its own, which can get Ctrl-Break alone.
+    /// Starts the command in a job object. It also gets its own process group, so that we can send
+    /// it Ctrl-Break without affecting the rest of the console.
     pub(crate) fn start(
         words: &[OsString],
         variables: &[Variable],
@@ -52,7 +54,7 @@ impl Processes {
         Ok(Self { command, status: None, job })
     }
 
-    /// The command's own status, once [`reap`](Self::reap) has found it.
+    /// Returns the command's exit status, once [`reap`](Self::reap) has collected it.
     pub(crate) fn status(&self) -> Option<ExitStatus> {
         self.status
     }
@@ -68,14 +70,15 @@ impl Processes {
         self.status.is_some() && self.job.is_empty()
     }
 
-    /// Kills the job for KILL. Every other request to end becomes Ctrl-Break.
+    /// Kills the job object for SIGKILL, and sends Ctrl-Break for any other termination signal.
     pub(crate) fn signal(&mut self, number: i32, _: Reach) {
         self.reap();
         if number == SIGKILL {
             self.job.kill(KILLED);
         } else if number != SIGCONT && self.status.is_none() {
-            // For a group whose first process has ended, the whole console may get the event.
-            // SAFETY: plain numbers. Without a console the call fails, and KILL follows in time.
+            // The command must still be running, or the whole console might get the event. Without
+            // a console the call fails, but the job is still killed before the lease ends.
+            // SAFETY: the call takes only integers.
             unsafe { GenerateConsoleCtrlEvent(CTRL_BREAK_EVENT, self.command.id()) };
         }
     }
@@ -84,7 +87,7 @@ impl Processes {
         self.signal(signal.number, reach);
     }
 
-    /// A console has no event that means TERM, so there is nothing to note.
+    /// Does nothing, because no console event corresponds to SIGTERM.
     pub(crate) const fn record_stop(&mut self) {}
 
     pub(crate) fn complete_stop(&mut self, reach: Reach) {

@@ -1,4 +1,4 @@
-//! The events of a console, under the numbers of the Unix signals that mean the same.
+//! Maps Windows console events to the numbers of the equivalent Unix signals.
 
 use crate::exit::{Failure, INTERNAL};
 use std::convert::Infallible;
@@ -13,7 +13,7 @@ pub(crate) const SIGKILL: i32 = 9;
 pub(crate) const SIGTERM: i32 = 15;
 pub(crate) const SIGCONT: i32 = 18;
 
-/// Time between looks at the command.
+/// How often to check whether the command has exited.
 const CHILD_PERIOD: Duration = Duration::from_millis(10);
 
 /// Whether a signal asks a program to end.
@@ -21,7 +21,7 @@ pub(crate) fn asks_to_end(number: i32) -> bool {
     number != SIGCONT
 }
 
-/// A signal to this program.
+/// A console event that this program received, as a Unix signal number.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Received {
     pub(crate) number: i32,
@@ -51,7 +51,7 @@ impl Signals {
     }
 }
 
-/// Tells that a child may have ended.
+/// Replaces SIGCHLD with a timer, so that the caller polls for the command's exit.
 pub(crate) struct Children;
 
 impl Children {

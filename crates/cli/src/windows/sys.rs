@@ -1,4 +1,4 @@
-//! Windows has no masks of signals, and a console stops no process.
+//! Stubs for the Unix calls. Windows has no signal masks, and a console never suspends a process.
 
 use std::process::ExitStatus;
 
@@ -6,7 +6,7 @@ pub(crate) fn expect_children() {}
 
 pub(crate) fn block_terminal_output_stops() {}
 
-/// Every process ends with a code.
+/// Always `None`, because Windows processes end with an exit code, never a signal.
 pub(crate) fn ending_signal(_: ExitStatus) -> Option<i32> {
     None
 }

@@ -1,4 +1,4 @@
-//! Unix sockets, and the permissions that keep other users from them.
+//! Unix sockets, and the permissions that keep other users from connecting to them.
 
 use std::fs::{self, Metadata, Permissions};
 use std::io;
@@ -9,7 +9,7 @@ use std::path::Path;
 pub(crate) use std::os::unix::net::UnixStream as BlockingStream;
 pub(crate) use tokio::net::{UnixListener as Listener, UnixStream as Stream};
 
-/// Why there can be no admin socket.
+/// The reason why this platform has no admin socket. `None`, because Unix supports it.
 pub(crate) const REFUSAL: Option<&str> = None;
 
 /// Fails if the path is too long for a socket.
@@ -34,17 +34,17 @@ pub(crate) fn is_socket(file: &Metadata) -> bool {
     file.file_type().is_socket()
 }
 
-/// Whether it is this user's, and no other can open it.
+/// Whether the directory belongs to the current user and is inaccessible to other users.
 pub(crate) fn is_private(directory: &Metadata) -> bool {
     Some(directory.uid()) == user_id() && directory.mode() & 0o077 == 0
 }
 
-/// The user of this process, on a system with admin sockets.
+/// Returns the effective user id. Only the Windows counterpart returns `None`.
 pub(crate) fn user_id() -> Option<u32> {
     Some(rustix::process::geteuid().as_raw())
 }
 
-/// The ids of the user and the process at the other end.
+/// Returns the peer's user id and process id, if known.
 pub(crate) fn peer(stream: &Stream) -> (Option<u32>, Option<i32>) {
     stream.peer_cred().map_or((None, None), |peer| (Some(peer.uid()), peer.pid()))
 }

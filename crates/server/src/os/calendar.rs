@@ -1,4 +1,4 @@
-//! Times as people write them, in UTC.
+//! Formats Unix times as human-readable UTC dates and times.
 
 use std::time::{Duration, UNIX_EPOCH};
 
@@ -6,13 +6,13 @@ pub(crate) const DAY_SECONDS: u64 = 24 * 60 * 60;
 /// The end of the year 9999. RFC 3339 has no later time.
 const UNIX_SECONDS_MAX: u64 = 253_402_300_799;
 
-/// Such as `2026-12-22T17:45:08Z`.
+/// Formats a Unix time like `2026-12-22T17:45:08Z`.
 pub(crate) fn date_and_time(unix_seconds: u64) -> String {
     let time = UNIX_EPOCH + Duration::from_secs(unix_seconds.min(UNIX_SECONDS_MAX));
     humantime::format_rfc3339_seconds(time).to_string()
 }
 
-/// Such as `2026-12-22`.
+/// Formats a Unix time like `2026-12-22`.
 pub(crate) fn date(unix_seconds: u64) -> String {
     date_and_time(unix_seconds).chars().take_while(|c| *c != 'T').collect()
 }

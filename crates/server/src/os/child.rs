@@ -1,4 +1,4 @@
-//! The command that `dev` runs: it gets the signals of this process, and does not outlive it.
+//! Runs the command of `dev -- COMMAND`, forwards signals to it, and kills it if this process dies.
 
 use crate::os::system::{has_terminal, is_signal_ignored};
 use libc::{SIGHUP, SIGINT, SIGQUIT, SIGTERM, SIGUSR1, SIGUSR2};
@@ -12,39 +12,41 @@ use std::{mem, ptr};
 use tracing::warn;
 
 const FORWARDED: [i32; 6] = [SIGTERM, SIGINT, SIGHUP, SIGQUIT, SIGUSR1, SIGUSR2];
-/// Added to the number of a signal that has ended a process, as in a shell.
+/// A process killed by a signal gets this exit code plus the signal number, as in a shell.
 const SIGNAL_BASE: u8 = 128;
-/// Reads whom to kill, and does so when its input ends. No system call does that on every Unix.
+/// A script that reads a process or group id, and kills that target when its input closes. Unix has
+/// no portable system call for killing a child when its parent dies.
 const WATCH_SCRIPT: &str = r#"read -r target || exit; read -r _; kill -s KILL -- "$target" &&
 echo 'ticketing-server: `dev` was killed, so its command is killed too' >&2"#;
-/// Ends with its input or by a signal. Some shells ignore QUIT, and others would dump core.
+/// The script that a [`Witness`] runs until its input closes or a signal arrives. It traps SIGQUIT,
+/// which some shells would ignore and others would dump core on.
 const WITNESS_SCRIPT: &str = "trap 'exit 131' QUIT; read -r _";
 
-// The signals that have come and were not yet taken, as one bit each.
+// Bit sets of the signals that have arrived but that `Child::poll` hasn't handled yet.
 static FROM_TERMINAL: AtomicU32 = AtomicU32::new(0);
 static FROM_OTHERS: AtomicU32 = AtomicU32::new(0);
 
-/// What a command inherits from the caller, and a server changes for itself.
+/// The process settings that the command should inherit, saved before the server changes them.
 pub(crate) struct Inherited {
-    /// Those that the caller has not ignored.
+    /// The signals to forward, which excludes any that were ignored when this process started.
     signals: Vec<i32>,
     open_files: Rlimit,
 }
 
 impl Inherited {
-    /// Call this before the process is prepared for a server.
+    /// Captures the settings. Call this before the server sets up signals or raises the file limit.
     pub(crate) fn find() -> Self {
         let signals = FORWARDED.into_iter().filter(|signal| !is_signal_ignored(*signal)).collect();
         Self { signals, open_files: process::getrlimit(Resource::Nofile) }
     }
 }
 
-/// Takes the signals of this process, for a command that is yet to start.
+/// Catches this process's signals on behalf of a command that hasn't been started yet.
 pub(crate) struct Launcher(Inherited);
 
 impl Launcher {
     pub(crate) fn new(inherited: Inherited) -> io::Result<Self> {
-        // SAFETY: zeros are a valid action, and the handler only changes atomic numbers.
+        // SAFETY: an all-zero `sigaction` is valid, and the handler only modifies atomics.
         unsafe {
             // While CHLD is ignored, the kernel discards the exit status of children.
             libc::signal(libc::SIGCHLD, libc::SIG_DFL);
@@ -60,13 +62,14 @@ impl Launcher {
         Ok(Self(inherited))
     }
 
-    /// The exit code for a signal that has come, after which no command should start.
+    /// Returns an exit code if a signal has already arrived. The command shouldn't be started then.
     pub(crate) fn interruption(&mut self) -> Option<u8> {
         signals_in(FROM_TERMINAL.load(Relaxed) | FROM_OTHERS.load(Relaxed)).next().map(code_of)
     }
 
-    /// On a terminal the command stays in the caller's job, to share its input, Ctrl-C and Ctrl-Z.
-    /// Elsewhere it gets a group of its own, so that a signal to the job reaches it only once.
+    /// Starts the command. On a terminal it stays in the caller's job, to share its input, Ctrl-C
+    /// and Ctrl-Z. Otherwise it gets its own process group, so that a signal sent to the job
+    /// reaches it only once.
     pub(crate) fn start(self, mut command: Command) -> io::Result<Child> {
         let has_own_group = !has_terminal();
         if has_own_group {
@@ -79,7 +82,7 @@ impl Launcher {
         let mut input = watcher.as_ref().map(|watcher| watcher.input.try_clone()).transpose()?;
         let prepare = move || {
             let _ = process::setrlimit(Resource::Nofile, self.0.open_files);
-            // The new process names itself, so it is watched from its first instruction on.
+            // The child sends its id to the watcher before `exec`, so it never runs unwatched.
             let id = process::getpid().as_raw_pid();
             let target = if has_own_group { -id } else { id };
             input.as_mut().map_or(Ok(()), |input| writeln!(input, "{target}"))
@@ -88,7 +91,7 @@ impl Launcher {
         unsafe { command.pre_exec(prepare) };
 
         let process = command.spawn()?;
-        // It starts after the command, so the command gets all that it gets.
+        // Start the witness last, so that any signal it sees has also reached the command.
         let witness = if has_own_group { None } else { Witness::start() };
         Ok(Child { process, has_own_group, witness, witnessed: 0, _watcher: watcher })
     }
@@ -99,13 +102,14 @@ pub(crate) struct Child {
     process: std::process::Child,
     has_own_group: bool,
     witness: Option<Witness>,
-    /// The signals to the job that a witness has shown, and that were not yet taken.
+    /// Bit set of signals that a [`Witness`] saw reach the whole job, and that `poll` hasn't
+    /// handled yet. The command already got them, so they must not be forwarded.
     witnessed: u32,
     _watcher: Option<Watcher>,
 }
 
 impl Child {
-    /// Passes on the signals that have come. Returns the exit code once the command has ended.
+    /// Forwards pending signals to the command. Returns its exit code once it has exited.
     pub(crate) fn poll(&mut self) -> io::Result<Option<u8>> {
         if let Some(status) = self.process.try_wait()? {
             return Ok(Some(code_of_status(status)));
@@ -123,18 +127,19 @@ impl Child {
         Ok(None)
     }
 
-    /// Replaces the witness. Returns the signal that it got, if the command is in the same job.
+    /// Replaces the [`Witness`] with a new one. Returns the signal that the old one received,
+    /// provided that the command is still in our process group and so received it too.
     fn ask_witness(&mut self) -> Option<i32> {
         let witness = self.witness.take()?;
         self.witness = Witness::start();
-        // SAFETY: reads two numbers.
+        // SAFETY: `getpgid` and `getpgrp` have no preconditions.
         let is_in_job =
             unsafe { libc::getpgid(self.process.id().cast_signed()) == libc::getpgrp() };
         let signal = witness.end();
         if is_in_job { signal } else { None }
     }
 
-    /// The command must not have been reaped, because its id could then be another's.
+    /// Signals the command. It must not have been reaped yet, or its PID might have been reused.
     fn send(&self, signal: Signal) {
         let send =
             if self.has_own_group { process::kill_process_group } else { process::kill_process };
@@ -171,8 +176,8 @@ impl Drop for Watcher {
     }
 }
 
-/// A shell in the caller's job. A process is not told whether a signal was sent to it or to its
-/// whole job, as by `kill %1`. Only the second ends the witness.
+/// An idle shell in the caller's job that detects signals sent to the whole job, as by `kill %1`.
+/// We can't tell those from signals sent to this process alone, but only they terminate the shell.
 struct Witness(std::process::Child);
 
 impl Witness {
@@ -182,9 +187,9 @@ impl Witness {
         shell.stdout(Stdio::null()).stderr(Stdio::null()).spawn().ok().map(Self)
     }
 
-    /// Ends its input, and returns the signal that has come before, if any.
+    /// Closes the shell's input and waits for it to exit. Returns the signal it received, if any.
     fn end(mut self) -> Option<i32> {
-        // It may have been stopped with the job.
+        // Resume the shell, in case it was suspended along with the job.
         let _ = process::kill_process(Pid::from_child(&self.0), Signal::CONT);
         let code = code_of_status(self.0.wait().ok()?);
         FORWARDED.into_iter().find(|signal| code_of(*signal) == code)
@@ -206,17 +211,18 @@ extern "C" fn record_signal(signal: i32, info: *mut libc::siginfo_t, _: *mut lib
 /// Whether the terminal has sent the signal to all processes of this job.
 #[cfg(target_os = "linux")]
 fn has_reached_job(signal: i32, info: &libc::siginfo_t) -> bool {
-    // A hangup goes to the leader of the session alone.
-    // SAFETY: reads two numbers. The session is 0 if its leader is outside the PID namespace.
+    // A terminal hangup is sent only to the session leader, not to the whole job.
+    // SAFETY: neither call has preconditions. `getsid` returns 0 if the session leader is outside
+    // our PID namespace.
     let is_leader = || unsafe { libc::getsid(0) == libc::getpid() };
     info.si_code == libc::SI_KERNEL && !(signal == SIGHUP && is_leader())
 }
 
-/// Other systems do not tell. So the signals that keys make are the terminal's, unless the caller
-/// has sent them.
+/// Guesses whether the terminal sent the signal to the whole job, which only Linux reports. SIGINT
+/// and SIGQUIT are assumed to come from the keyboard, unless our parent sent them.
 #[cfg(not(target_os = "linux"))]
 fn has_reached_job(signal: i32, info: &libc::siginfo_t) -> bool {
-    // SAFETY: these signals have a sender.
+    // SAFETY: `si_pid` is valid for SIGINT and SIGQUIT.
     matches!(signal, SIGINT | SIGQUIT) && unsafe { info.si_pid() != libc::getppid() }
 }
 

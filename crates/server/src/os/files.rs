@@ -1,4 +1,4 @@
-//! What Unix adds to files.
+//! Unix-specific file operations.
 
 use std::fs::{File, Metadata, OpenOptions};
 use std::io;
@@ -7,10 +7,10 @@ use std::path::Path;
 
 pub(crate) use std::os::unix::fs::FileExt;
 
-/// Why there can be no state directory.
+/// The reason why this platform has no state directory. `None`, because Unix supports it.
 pub(crate) const STATE_DIRECTORY_REFUSAL: Option<&str> = None;
 
-/// Options with which a new file is only this user's.
+/// Returns options that make a newly created file accessible only to the current user.
 pub(crate) fn private_options() -> OpenOptions {
     let mut options = File::options();
     options.mode(0o600);
@@ -25,7 +25,7 @@ pub(crate) fn open_without_waiting(path: &Path) -> io::Result<File> {
     File::options().read(true).custom_flags(libc::O_NONBLOCK).open(path)
 }
 
-/// Whether both describe one file, whatever its names are.
+/// Whether `one` and `other` describe the same file, regardless of its path.
 pub(crate) fn is_same(one: &Metadata, other: &Metadata) -> bool {
     (one.dev(), one.ino()) == (other.dev(), other.ino())
 }

@@ -14,7 +14,7 @@ use std::time::Duration;
 use tracing::{Level, Metadata};
 use tracing_subscriber::fmt::MakeWriter;
 
-/// A process has one log.
+/// The number of dropped log lines. It is global because a process has only one log.
 static DROPPED_LINE_COUNT: AtomicU64 = AtomicU64::new(0);
 
 /// The number of lines that were dropped since the start.
@@ -47,8 +47,8 @@ struct Batch {
 }
 
 impl Log {
-    /// Writes to standard error through its own descriptor. If a write through the standard library
-    /// blocked, it would keep the lock and block all other users of standard error.
+    /// Starts the thread that writes the log. It uses a duplicate of the standard error descriptor,
+    /// because a blocked write to `io::stderr()` would hold its lock and block every other user.
     pub(crate) fn start(style: Style) -> io::Result<Self> {
         #[cfg(unix)]
         let stderr = std::os::fd::AsFd::as_fd(&io::stderr()).try_clone_to_owned()?;
@@ -139,7 +139,8 @@ impl Write for LineWriter<'_> {
 }
 
 impl Batch {
-    /// After a dropped line, the following ones are dropped too, so that there is only one gap.
+    /// Queues a line, or drops it if the batch is full. After that, all further lines for this
+    /// batch are dropped too, so that the log has only one gap.
     fn push(&mut self, line: &[u8]) {
         if self.missing_after > 0 || self.text.len() + line.len() > LOG_SIZE_BYTES_MAX {
             self.missing_after += 1;
@@ -154,8 +155,8 @@ impl Batch {
         self.line_count += 1;
     }
 
-    /// Tells whether there is nothing to write. Earlier dropped lines are reported together with
-    /// the next line, because a write without it would probably fail again.
+    /// Whether there is nothing to write. Lines lost to a failed write (`missing_before`) are only
+    /// reported with the next line, because writing again right away would probably fail too.
     fn is_empty(&self) -> bool {
         self.text.is_empty() && self.missing_after == 0
     }

@@ -1,4 +1,4 @@
-//! How a line of the log looks: text or JSON, and with a priority if it goes to the journal.
+//! Formats log lines as text or JSON, with a priority prefix if they go to the systemd journal.
 
 use super::service_manager::is_stderr_journal;
 use serde_json::json;
@@ -30,8 +30,8 @@ impl Style {
         Self { format, is_journal: is_stderr_journal() }
     }
 
-    /// Formats a message that cannot go through `tracing`, where a filter or a full queue would
-    /// drop it. It may quote a value that has a URL in it.
+    /// Formats a message that must bypass `tracing`, where a filter or a full queue could drop it.
+    /// Tokens in URLs are redacted, because the message may quote a setting's value.
     pub(crate) fn message(self, level: Level, message: &str) -> Vec<u8> {
         let message = without_url_tokens(message);
         let text = match self.format {
@@ -51,7 +51,8 @@ impl Style {
         self.with_priority(level, text.as_bytes()).into_owned()
     }
 
-    /// The journal makes an entry of each line, so each gets the prefix of `sd-daemon(3)`.
+    /// Adds the `sd-daemon(3)` priority prefix if the log goes to the journal. Every line needs the
+    /// prefix, because the journal stores each as a separate entry.
     pub(super) fn with_priority(self, level: Level, text: &[u8]) -> Cow<'_, [u8]> {
         if !self.is_journal {
             return text.into();

@@ -4,8 +4,8 @@ use crate::limits::{DESCRIPTOR_RESERVE_COUNT, LINGER_COUNT_MAX, UNAUTHENTICATED_
 use crate::os::system::{file_limit, raise_to};
 use tracing::warn;
 
-/// Most connections of each kind. Within the limit on open files, they leave descriptors for
-/// everything else, above all for the links of a cluster.
+/// The maximum number of connections of each kind. These limits leave enough file descriptors for
+/// everything else, especially the links between cluster nodes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct ConnectionLimits {
     pub(crate) authenticated: u32,
@@ -14,7 +14,7 @@ pub(crate) struct ConnectionLimits {
 }
 
 impl ConnectionLimits {
-    /// The limits that the number of open files allows.
+    /// Computes connection limits that fit within the process's limit on open files.
     pub(crate) fn new(max_connections: u32) -> Self {
         Self::within(file_limit(), max_connections)
     }

@@ -1,24 +1,25 @@
-//! The end of the process that has started this one.
+//! Detects when the parent process exits.
 
 #[cfg(unix)]
 use unix::Process;
 #[cfg(windows)]
 use windows::Process;
 
-/// Interval at which the parent is looked at. Linux could send a signal instead, but does so when
-/// the *thread* ends that has started this process.
+/// How often to check whether the parent has exited. Linux could signal us instead
+/// (`PR_SET_PDEATHSIG`), but does so as soon as the *thread* that spawned this process exits.
 const PAUSE: std::time::Duration = std::time::Duration::from_millis(100);
 
-/// The parent process.
+/// The parent process, or `None` if it isn't visible.
 pub(crate) struct Parent(Option<Process>);
 
 impl Parent {
-    /// Call this early: a parent that has ended before is not noticed.
+    /// Finds the parent process. Call this early, because an exit before this call goes unnoticed.
     pub(crate) fn find() -> Self {
         Self(Process::parent())
     }
 
-    /// Never completes if the parent cannot be seen, as in the first process of a container.
+    /// Waits for the parent to exit.
+    /// Never completes if it isn't visible, as for PID 1 in a container.
     pub(crate) async fn ended(&self) {
         let Some(process) = &self.0 else { return std::future::pending().await };
         while !process.has_ended() {
@@ -38,7 +39,7 @@ mod unix {
             Some(parent_id()).filter(|id| *id != 0).map(Self)
         }
 
-        /// Another process adopts an orphan.
+        /// Whether the parent has exited. Orphans are reparented, so our parent id changes then.
         pub(super) fn has_ended(&self) -> bool {
             parent_id() != self.0
         }
@@ -80,7 +81,7 @@ mod windows {
     impl Process {
         pub(super) fn parent() -> Option<Self> {
             let mut information = BasicInformation::default();
-            // SAFETY: the call fills `information`, whose size it is told.
+            // SAFETY: the call only writes to `information`, and is given its correct size.
             let status = unsafe {
                 NtQueryInformationProcess(
                     GetCurrentProcess(),

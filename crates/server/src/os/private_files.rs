@@ -1,5 +1,5 @@
-//! New files and directories that only this user can open. On Windows they have the permissions of
-//! their directory, and those of a user's own directories are private.
+//! Creates files and directories that only the current user can open. On Windows they inherit the
+//! parent directory's permissions, which are private in the user's own directories.
 
 use std::fs::{DirBuilder, OpenOptions};
 use std::io::{self, Write};
@@ -7,10 +7,10 @@ use std::io::{self, Write};
 use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt};
 use std::path::Path;
 
-/// Creates a directory.
+/// Creates a private directory.
 ///
 /// # Errors
-/// If it cannot, also because the path exists.
+/// Fails if the path already exists or the directory can't be created.
 pub(crate) fn create_directory(path: &Path) -> io::Result<()> {
     let builder = &mut DirBuilder::new();
     #[cfg(unix)]
@@ -18,10 +18,10 @@ pub(crate) fn create_directory(path: &Path) -> io::Result<()> {
     builder.create(path)
 }
 
-/// Creates a file with this text.
+/// Creates a private file containing `text`.
 ///
 /// # Errors
-/// If it cannot, also because the path exists.
+/// Fails if the path already exists or the file can't be written.
 pub(crate) fn create(path: &Path, text: &str) -> io::Result<()> {
     let mut options = OpenOptions::new();
     #[cfg(unix)]

@@ -1,4 +1,4 @@
-//! Tells systemd that the server listens, works and stops. The protocol is that of `sd_notify(3)`.
+//! Sends readiness, watchdog and shutdown notifications to systemd, as described in `sd_notify(3)`.
 
 use std::env;
 use std::ffi::OsStr;
@@ -7,13 +7,13 @@ use std::os::unix::net::{SocketAddr, UnixDatagram};
 use std::time::Duration;
 use tracing::warn;
 
-/// Names the socket of the service manager, if there is one.
+/// The environment variable with the address of the service manager's socket.
 const VARIABLE: &str = "NOTIFY_SOCKET";
-/// Messages within the time limit of the watchdog.
+/// How many keep-alive messages to send per watchdog timeout.
 const WATCHDOG_MESSAGE_COUNT: u32 = 4;
 
-/// Whether standard error goes to the journal. A process that a service has started inherits the
-/// variable even if its output goes elsewhere.
+/// Whether standard error goes to the journal. This compares it with `JOURNAL_STREAM`, because a
+/// service's child processes inherit that variable even if their output goes elsewhere.
 pub(crate) fn is_stderr_journal() -> bool {
     env::var("JOURNAL_STREAM").is_ok_and(|stream| {
         let own = rustix::fs::fstat(io::stderr());
@@ -21,7 +21,7 @@ pub(crate) fn is_stderr_journal() -> bool {
     })
 }
 
-/// Completes the start of a service of `Type=notify`. Does nothing without a service manager.
+/// Tells systemd that a `Type=notify` service has started. Does nothing without a service manager.
 pub(crate) fn notify_ready() {
     if let Some(socket) = env::var_os(VARIABLE)
         && let Err(error) = send(&socket, b"READY=1")
@@ -30,27 +30,28 @@ pub(crate) fn notify_ready() {
     }
 }
 
-/// Says that the stop has begun. It goes on if that fails.
+/// Tells the service manager that shutdown has begun. Errors are ignored.
 pub(crate) fn notify_stopping() {
     if let Some(socket) = env::var_os(VARIABLE) {
         let _ = send(&socket, b"STOPPING=1");
     }
 }
 
-/// Tells the watchdog again and again that `use_engine` still returns. Ends at once without one.
+/// Pings systemd's watchdog periodically. `use_engine` is called before each ping, so the pings
+/// stop if the engine hangs. Returns immediately if there is no watchdog.
 pub(crate) async fn keep_alive<T>(use_engine: impl Fn() -> T) {
     let number = |name| env::var(name).ok().and_then(|text| text.parse::<u64>().ok());
     let is_watched = number("WATCHDOG_PID").is_none_or(|id| id == u64::from(std::process::id()));
     let time_max = number("WATCHDOG_USEC").filter(|time| is_watched && *time > 0);
     let (Some(socket), Some(time_max)) = (env::var_os(VARIABLE), time_max) else { return };
-    // One socket for all messages: a server that has run out of descriptors is still alive.
+    // Reuse one socket, so that the pings continue even if the server runs out of descriptors.
     let sender = match sender() {
         Ok(sender) => sender,
         Err(error) => return warn!(%error, "cannot tell the watchdog; raise LimitNOFILE="),
     };
     loop {
         use_engine();
-        // If the service manager is busy, the next message is still in time.
+        // Ignore errors. If the service manager is busy, the next ping will still be in time.
         let _ = address(&socket).and_then(|to| sender.send_to_addr(b"WATCHDOG=1", &to));
         tokio::time::sleep(Duration::from_micros(time_max) / WATCHDOG_MESSAGE_COUNT).await;
     }

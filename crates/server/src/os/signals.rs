@@ -18,19 +18,20 @@ fn signal(kind: SignalKind) -> io::Result<Signal> {
 }
 
 pub(crate) struct Signals {
-    /// Any of them has tokens and certificates read again.
+    /// The signals that make the server reload its tokens and certificates.
     pub(crate) reload: Vec<Signal>,
 }
 
 impl Signals {
-    /// Handles requests to reload from now on, so that none ends a service that is still starting.
-    /// SIGHUP is one, unless it comes from a terminal that closes. That stops the server if `nohup`
-    /// does not protect it.
+    /// Starts listening for reload signals, so that they can't kill a service that is still
+    /// starting. SIGHUP means reload, unless the server has a terminal and wasn't started with
+    /// `nohup`. In that case it means that the terminal has closed, and stops the server.
     ///
     /// # Errors
-    /// If the system refuses another file descriptor.
+    /// Fails if the process has run out of file descriptors.
     pub(crate) fn listen() -> io::Result<Self> {
-        // A write beyond `ulimit -f` then fails like one to a full disk. The handler outlives this.
+        // Catch SIGXFSZ, so that a write beyond `ulimit -f` fails like a write to a full disk. The
+        // handler stays installed after the listener is dropped.
         drop(signal(SignalKind::from_raw(libc::SIGXFSZ))?);
         let hangup = SignalKind::hangup();
         let stops_on_hangup = has_terminal() && !is_signal_ignored(hangup.as_raw_value());
@@ -38,10 +39,11 @@ impl Signals {
         Ok(Self { reload })
     }
 
-    /// Returns the signals that stop the server. Before the first call, they end it at once.
+    /// Starts listening for the signals that stop the server. Until this is first called, they kill
+    /// the process immediately.
     ///
     /// # Errors
-    /// If the system refuses another file descriptor.
+    /// Fails if the process has run out of file descriptors.
     pub(crate) fn listen_for_stops(&self) -> io::Result<Vec<Signal>> {
         let mut stop = vec![signal(SignalKind::terminate())?, signal(SignalKind::interrupt())?];
         if self.reload.is_empty() {
@@ -51,19 +53,19 @@ impl Signals {
     }
 }
 
-/// Ignores requests to reload until [`Signals::listen`]. Nothing has been read yet.
+/// Ignores reload signals until [`Signals::listen`] is called. There is nothing to reload yet.
 pub(crate) fn ignore_early_reloads() {
     if !has_terminal() {
         ignore_signal(SignalKind::hangup().as_raw_value());
     }
 }
 
-/// Keeps the signals for the caller's job, such as Ctrl-C, from this process. Those that are sent
-/// to the process itself still stop it.
+/// Leaves the caller's process group, so that signals for its job, such as Ctrl-C, don't reach this
+/// process. Signals sent directly to this process still stop it.
 pub(crate) fn leave_job(_stops: &mut Vec<Signal>) {
     // Outside the foreground job, writing the log to the terminal could stop this process.
     ignore_signal(libc::SIGTTOU);
-    // It fails only for the leader of a session, which has a group of its own.
+    // This only fails for a session leader, which already has its own process group.
     let _ = rustix::process::setpgid(None, None);
 }
 
@@ -72,7 +74,8 @@ pub(crate) async fn any(signals: &mut [Signal]) {
     next(signals).await;
 }
 
-/// Waits for a signal that stops the server. Explains a SIGHUP, which may have been sent to reload.
+/// Waits for a signal that stops the server. Logs a warning if it is SIGHUP, because the sender may
+/// have intended a reload.
 pub(crate) async fn until_stop(stops: &mut [Signal]) {
     if next(stops).await == SignalKind::hangup() {
         warn!(

@@ -1,4 +1,4 @@
-//! A start that takes long, because a disk does not answer.
+//! Handles a slow startup caused by an unresponsive disk.
 
 use crate::limits::{DISK_TIME_MAX, STOPPED_START_TIME_MAX};
 use crate::os::signals::{self, Signal};
@@ -8,13 +8,14 @@ use std::{process, thread};
 use tokio::{runtime, time};
 use tracing::warn;
 
-/// Interval at which a delayed start is looked at.
+/// How often to check whether a slow startup step has finished.
 const PAUSE: Duration = Duration::from_millis(100);
 
-/// Runs a step of the start, and logs a warning if it takes long.
+/// Runs a startup step, and logs a warning if it is slow.
 ///
-/// The step may take the saved locks out of the state directory. So a signal in `stop` lets it
-/// finish, and the server then saves them again. Only if the step hangs, the process ends here.
+/// The step may remove the saved locks from the state directory. So if a signal in `stop` arrives,
+/// the step is allowed to finish, and the server then saves the locks again. The process only exits
+/// here if the step still hangs after the signal.
 pub(crate) fn report_delay<T>(mut stop: Vec<Signal>, step: impl FnOnce() -> T) -> T {
     let (done, end) = channel::<()>();
     let watch = move || {
@@ -32,7 +33,7 @@ pub(crate) fn report_delay<T>(mut stop: Vec<Signal>, step: impl FnOnce() -> T) -
             }
         }
     };
-    // The start does not depend on this thread.
+    // If the thread can't be spawned, startup continues without it.
     let _ = thread::Builder::new().name("start delay".into()).spawn(watch);
 
     let result = step();
@@ -40,13 +41,13 @@ pub(crate) fn report_delay<T>(mut stop: Vec<Signal>, step: impl FnOnce() -> T) -
     result
 }
 
-/// Whether the step still runs after this time.
+/// Waits up to `time` for the startup step to finish. Returns `true` if it is still running.
 fn lasts(end: &Receiver<()>, time: Duration) -> bool {
     end.recv_timeout(time) == Err(RecvTimeoutError::Timeout)
 }
 
 fn is_stopped_before(end: &Receiver<()>, stop: &mut [Signal]) -> bool {
-    // The step blocks the server's own runtime, which would deliver the signal.
+    // Receive signals on a separate runtime, because the step is blocking the server's own.
     let Ok(runtime) = runtime::Builder::new_current_thread().enable_all().build() else {
         return false;
     };

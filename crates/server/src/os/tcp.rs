@@ -1,4 +1,4 @@
-//! What differs between the TCP sockets of systems.
+//! Unix-specific TCP socket operations.
 
 use rustix::net::{RecvFlags, recv};
 use socket2::{Socket, TcpKeepalive};
@@ -14,21 +14,21 @@ pub(crate) fn allow_restart(listener: &Socket) -> io::Result<()> {
     listener.set_reuse_address(true)
 }
 
-/// Sets the number of unanswered probes that end a connection.
+/// Sets how many unanswered keepalive probes close a connection.
 pub(crate) const fn with_probe_count(keepalive: TcpKeepalive, count: u32) -> TcpKeepalive {
     keepalive.with_retries(count)
 }
 
-/// Copies input without taking it, whatever tokio knows of the socket.
+/// Reads pending input without consuming it, regardless of tokio's readiness state.
 ///
 /// # Errors
-/// If there is none, or the connection is broken.
+/// Fails if no input is available or the connection is broken.
 pub(crate) fn peek(stream: &TcpStream, bytes: &mut [u8]) -> io::Result<usize> {
     Ok(recv(stream, bytes, RecvFlags::PEEK)?.0)
 }
 
-/// When a socket with unread input may wait for its next event: at once, because that input is not
-/// reported again.
+/// Throttles the polling of a socket that has unread input. This is a no-op on Unix, where the same
+/// input isn't reported as ready again.
 #[derive(Debug, Default)]
 pub(crate) struct UnreadInput(());
 

@@ -1,19 +1,20 @@
-//! Reads the files in which the system describes the memory.
+//! Reads memory limits and usage from `/proc` and the cgroup file system.
 
 use crate::os::system::read_description;
 use std::cell::Cell;
 use std::io;
 use std::path::Path;
 
-/// A file that cannot be read usually stands for a limit that does not exist. That is not so if the
-/// process has run out of file descriptors, so this notes the difference.
+/// A reader for system files that remembers temporary failures. An unreadable file usually means
+/// that a limit doesn't exist, but not if the process has run out of descriptors or memory.
 pub(super) struct Files<'a> {
     read: &'a dyn Fn(&Path) -> io::Result<String>,
     is_incomplete: Cell<bool>,
 }
 
 impl Files<'_> {
-    /// Finds something out from the system's files. `None` if it has to be tried again later.
+    /// Runs `find` on the system's files. Returns `None` if a read failed for lack of resources, in
+    /// which case the caller should try again later.
     pub(super) fn look<T>(find: impl FnOnce(&Files<'_>) -> T) -> Option<T> {
         Self::look_with(&read_description, find)
     }
@@ -45,13 +46,13 @@ impl Files<'_> {
         value(&text, name).ok_or_else(|| unexpected(&text))
     }
 
-    /// A value that the file has in kilobytes, in bytes.
+    /// Reads the field `name`, which the file gives in kilobytes, and converts it to bytes.
     pub(super) fn kilobytes(&self, file: &str, name: &str) -> io::Result<usize> {
         self.value(file, name).map(|kilobytes| kilobytes * 1024)
     }
 }
 
-/// The number after `name` at the beginning of a line.
+/// Finds a line that begins with `name`, and parses the number that follows.
 pub(super) fn value(text: &str, name: &str) -> Option<usize> {
     text.lines().find_map(|line| line.strip_prefix(name)?.split_whitespace().next()?.parse().ok())
 }

@@ -1,10 +1,10 @@
-//! Sizes as operators write them.
+//! Parses memory sizes such as `400M` and `1.5Gi`.
 
 use crate::limits::MEMORY_LIMIT_SIZE_BYTES_MIN;
 use std::str::FromStr;
 use ticketing_auth::bare;
 
-/// An amount of memory that the server can work with.
+/// A memory limit that is large enough for the server to run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct MemorySize(usize);
 
@@ -21,7 +21,7 @@ const UNITS: [(&str, u128); 9] = [
     ("", 1),
 ];
 
-/// Not an amount of memory that the server can work with.
+/// The error for a memory size that is malformed or too small.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error(
     "not a size of at least {}M; write a number of bytes, or 400M, 1.5Gi",

@@ -1,14 +1,14 @@
-//! There is no admin socket: who may release locks through it is decided by Unix permissions.
+//! Stubs for the admin socket. Windows has none, because its access control uses Unix permissions.
 
 use std::fs::Metadata;
 use std::io::{self, ErrorKind};
 use std::path::Path;
 
-// No function returns one of these.
+// Placeholder types for the signatures below. No function ever returns a value of these types.
 pub(crate) use std::net::TcpStream as BlockingStream;
 pub(crate) use tokio::net::{TcpListener as Listener, TcpStream as Stream};
 
-/// Why there can be no admin socket.
+/// The message that explains that Windows has no admin socket.
 pub(crate) const REFUSAL: Option<&str> = Some(
     "on Windows the server has no admin socket, which the commands `status`, `locks` and `release` \
      need without --url; use that flag, look at the live page (TICKETING_HTTP_LISTEN), or run the \

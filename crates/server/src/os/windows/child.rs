@@ -1,4 +1,4 @@
-//! The command that `dev` runs. It shares the console, whose events reach it by themselves.
+//! Runs the command of `dev -- COMMAND`. It shares our console, so events need no forwarding.
 
 use super::signals::{Signal, Signals};
 use std::io::{self, ErrorKind};
@@ -17,7 +17,7 @@ use windows_sys::Win32::System::Threading::GetCurrentProcess;
 /// The exit code after Ctrl-C, as in a Unix shell.
 const INTERRUPTED: u8 = 130;
 
-/// A server changes nothing that a command inherits.
+/// Empty on Windows, where the server changes no process settings that the command would inherit.
 pub(crate) struct Inherited;
 
 impl Inherited {
@@ -26,7 +26,7 @@ impl Inherited {
     }
 }
 
-/// Takes the events of the console, for a command that is yet to start.
+/// Catches console events on behalf of a command that hasn't been started yet.
 pub(crate) struct Launcher(Vec<Signal>);
 
 impl Launcher {
@@ -34,7 +34,7 @@ impl Launcher {
         Signals::listen()?.listen_for_stops().map(Self)
     }
 
-    /// The exit code for an event that has come, after which no command should start.
+    /// Returns an exit code if an event has already arrived. The command shouldn't be started then.
     pub(crate) fn interruption(&mut self) -> Option<u8> {
         let context = &mut Context::from_waker(Waker::noop());
         self.0.iter_mut().any(|stop| stop.poll(context).is_ready()).then_some(INTERRUPTED)
@@ -57,12 +57,12 @@ impl Launcher {
 /// A running command. Dropping it kills the command.
 pub(crate) struct Child {
     process: std::process::Child,
-    /// Without a listener, an event would end this process.
+    /// Keeps the listeners alive. Without them, a console event would terminate this process.
     _stops: Vec<Signal>,
 }
 
 impl Child {
-    /// Returns the exit code once the command has ended. It is 255 for all that are larger.
+    /// Returns the command's exit code once it has exited. Codes outside 0 to 255 become 255.
     pub(crate) fn poll(&mut self) -> io::Result<Option<u8>> {
         let code = self.process.try_wait()?.and_then(|status| status.code());
         Ok(code.map(|code| u8::try_from(code).unwrap_or(u8::MAX)))
@@ -98,14 +98,14 @@ fn as_script(command: &Command) -> Option<Command> {
     Some(script)
 }
 
-/// Enters a job, which children inherit. The system kills them when it closes the job's only
-/// handle, at the end of this process.
+/// Puts this process into a job object, which its children inherit. When this process exits, the
+/// job's only handle is closed and the system kills them.
 fn end_descendants_with_this_process() -> io::Result<()> {
     let mut limits = JOBOBJECT_EXTENDED_LIMIT_INFORMATION::default();
     limits.BasicLimitInformation.LimitFlags = JOB_OBJECT_LIMIT_KILL_ON_JOB_CLOSE;
     let class = JobObjectExtendedLimitInformation;
     let size = size_of_val(&limits) as u32;
-    // SAFETY: the handle is used only if it is open, and the structure is that of the class.
+    // SAFETY: the handle is checked for null, and `limits` has the type that `class` requires.
     let is_in_job = unsafe {
         let job = CreateJobObjectW(ptr::null(), ptr::null());
         !job.is_null()

@@ -1,16 +1,17 @@
-//! Files without what a state directory relies on: durable names, and the identity of an open file.
+//! File operations on Windows. They lack two things that a state directory needs: durable directory
+//! entries, and a way to identify an open file.
 
 use std::fs::{File, Metadata, OpenOptions};
 use std::io::{self, ErrorKind};
 use std::path::Path;
 
-/// Why there can be no state directory.
+/// The message that explains that Windows has no state directory.
 pub(crate) const STATE_DIRECTORY_REFUSAL: Option<&str> = Some(
     "on Windows the server has no state directory; unset it to keep the locks only in memory, or \
      run the server on Linux",
 );
 
-/// Only the state directory needs these, so they refuse.
+/// Stubs for Unix's positional I/O. They always fail, because only the state directory needs them.
 pub(crate) trait FileExt {
     fn read_exact_at(&self, _: &mut [u8], _: u64) -> io::Result<()> {
         Err(ErrorKind::Unsupported.into())
@@ -23,12 +24,12 @@ pub(crate) trait FileExt {
 
 impl FileExt for File {}
 
-/// A new file has the permissions of its directory.
+/// Returns the default options. On Windows, a new file inherits its directory's permissions.
 pub(crate) fn private_options() -> OpenOptions {
     File::options()
 }
 
-/// Opens a file for reading, which never waits for a writer here.
+/// Opens a file for reading. On Windows, this never waits for a pipe's writer.
 ///
 /// # Errors
 /// If it cannot be read.
@@ -36,7 +37,7 @@ pub(crate) fn open_without_waiting(path: &Path) -> io::Result<File> {
     File::open(path)
 }
 
-/// The metadata does not tell, so no file is relied on.
+/// Always `false`, the safe answer, because `Metadata` doesn't identify a file on Windows.
 pub(crate) fn is_same(_: &Metadata, _: &Metadata) -> bool {
     false
 }

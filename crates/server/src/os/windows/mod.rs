@@ -1,4 +1,5 @@
-//! Windows, where the server is for development and tests.
+//! Windows counterparts of the Unix-only modules.
+//! On Windows, the server is meant for development and tests.
 
 pub(crate) mod admin_socket;
 pub(crate) mod child;

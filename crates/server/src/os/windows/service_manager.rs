@@ -1,4 +1,4 @@
-//! There is no systemd to tell anything.
+//! Stubs for the systemd notifications, which don't exist on Windows.
 
 pub(crate) fn is_stderr_journal() -> bool {
     false

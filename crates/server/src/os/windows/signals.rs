@@ -1,4 +1,4 @@
-//! The events of a console that stop a server.
+//! The console events that stop a server.
 
 use std::future::poll_fn;
 use std::io;
@@ -22,7 +22,8 @@ impl Signal {
 }
 
 pub(crate) struct Signals {
-    /// Empty. Changed files of tokens and certificates are noticed without a signal.
+    /// Always empty on Windows.
+    /// Changes to token and certificate files are detected without a signal.
     pub(crate) reload: Vec<Signal>,
 }
 
@@ -31,10 +32,11 @@ impl Signals {
         Ok(Self { reload: Vec::new() })
     }
 
-    /// Returns the events that stop the server. Before the first call, they end it at once.
+    /// Starts listening for the console events that stop the server. Until this is first called,
+    /// they kill the process immediately.
     ///
     /// # Errors
-    /// If the system refuses a handler.
+    /// Fails if a console handler can't be installed.
     pub(crate) fn listen_for_stops(&self) -> io::Result<Vec<Signal>> {
         let close = Signal::Close(ctrl_close()?);
         Ok(vec![Signal::Interrupt(ctrl_c()?), Signal::Break(ctrl_break()?), close])
@@ -43,10 +45,10 @@ impl Signals {
 
 pub(crate) fn ignore_early_reloads() {}
 
-/// Keeps Ctrl-C for the caller's console from stopping this process.
+/// Keeps Ctrl-C and Ctrl-Break in the caller's console from stopping this process.
 pub(crate) fn leave_job(stops: &mut Vec<Signal>) {
     let keys = stops.extract_if(.., |signal| !matches!(signal, Signal::Close(_)));
-    // An event that has no listener would end the process.
+    // Leak the listeners, because an event without a listener would terminate the process.
     keys.for_each(std::mem::forget);
 }
 

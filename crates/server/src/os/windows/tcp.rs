@@ -1,4 +1,4 @@
-//! What differs between the TCP sockets of systems.
+//! Windows-specific TCP socket operations.
 
 use socket2::{SockRef, Socket, TcpKeepalive};
 use std::io;
@@ -10,35 +10,36 @@ use tokio::net::TcpStream;
 use tokio::runtime::Handle;
 use tokio::time::{Sleep, sleep};
 
-/// Interval at which a socket with unread input is looked at.
+/// How often to poll a socket that has unread input.
 const PAUSE: Duration = Duration::from_millis(10);
 
-/// A restart needs no option. `SO_REUSEADDR` would let two servers listen on one address, and both
-/// would grant the same key.
+/// Does nothing, because Windows needs no option to rebind after a restart. `SO_REUSEADDR` would
+/// let two servers listen on one address, and both would grant the same key.
 pub(crate) fn allow_restart(_: &Socket) -> io::Result<()> {
     Ok(())
 }
 
-/// Keeps the system's number of probes, which is 10. Wine and older versions refuse another.
+/// Keeps the default of 10 keepalive probes, because Wine and older Windows refuse to change it.
 pub(crate) const fn with_probe_count(keepalive: TcpKeepalive, _: u32) -> TcpKeepalive {
     keepalive
 }
 
-/// Copies input without taking it, whatever tokio knows of the socket.
+/// Reads pending input without consuming it, regardless of tokio's readiness state.
 ///
 /// # Errors
-/// If there is none, or the connection is broken.
+/// Fails if no input is available or the connection is broken.
 pub(crate) fn peek(stream: &TcpStream, bytes: &mut [u8]) -> io::Result<usize> {
-    // SAFETY: the layout is the same, and `peek` promises to write only initialised bytes.
+    // SAFETY: `MaybeUninit<u8>` has the layout of `u8`, and `peek` only writes initialised bytes.
     let bytes = unsafe { &mut *(std::ptr::from_mut(bytes) as *mut [MaybeUninit<u8>]) };
     SockRef::from(stream).peek(bytes)
 }
 
-/// When a socket with unread input may wait for its next event. Windows reports that input again
-/// at once, so waiting without a pause would keep a processor busy.
+/// Throttles the polling of a socket that has unread input. Windows keeps reporting that input as
+/// ready, so polling without a pause would be a busy loop.
 #[derive(Debug)]
 pub(crate) struct UnreadInput {
-    /// The threads that compute TLS handshakes belong to no runtime.
+    /// The runtime for the timer.
+    /// It is stored because TLS handshake threads run outside any runtime.
     timers: Handle,
     pause: Option<Pin<Box<Sleep>>>,
 }
