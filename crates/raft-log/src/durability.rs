@@ -101,7 +101,7 @@ impl Durability {
 
     /// After a restart, a node has the members of its recorded commit index. So a change of them is
     /// the only reason to write a commit index by itself.
-    pub(crate) const fn note_change(&mut self, index: u64) {
+    pub(crate) const fn record_change(&mut self, index: u64) {
         self.change_index = index;
     }
 

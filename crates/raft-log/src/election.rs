@@ -28,9 +28,9 @@ pub(crate) struct Elections {
     round_trip_ticks: usize,
     /// Time that has passed but not for raft-rs, in units of a tick divided by
     /// [`ELECTION_TICKS_MIN`].
-    time_left: usize,
+    unspent_time: usize,
     /// The place of this node among those that may succeed the leader, and their number.
-    place: (usize, usize),
+    campaign_order: (usize, usize),
 }
 
 impl Elections {
@@ -40,10 +40,10 @@ impl Elections {
             timeout_ticks: 0,
             campaign: None,
             round_trip_ticks: 0,
-            time_left: 0,
-            place: (0, 1),
+            unspent_time: 0,
+            campaign_order: (0, 1),
         };
-        elections.redraw();
+        elections.pick_timeout();
         elections
     }
 
@@ -87,11 +87,11 @@ impl Elections {
     /// Whether raft-rs advances by one tick. Its time passes more slowly the longer a round trip
     /// takes, so that the shortest election timeout grows by two round trips.
     fn advance(&mut self) -> bool {
-        let price = ELECTION_TICKS_MIN + 2 * self.round_trip_ticks;
-        self.time_left += ELECTION_TICKS_MIN;
-        let is_due = self.time_left >= price;
+        let raft_tick_time = ELECTION_TICKS_MIN + 2 * self.round_trip_ticks;
+        self.unspent_time += ELECTION_TICKS_MIN;
+        let is_due = self.unspent_time >= raft_tick_time;
         if is_due {
-            self.time_left -= price;
+            self.unspent_time -= raft_tick_time;
         }
         is_due
     }
@@ -105,7 +105,7 @@ impl Elections {
     /// How much earlier the first follower starts than this one. Two that start within half a round
     /// trip both fail.
     fn head_start(&self) -> usize {
-        let (rank, _) = self.place;
+        let (rank, _) = self.campaign_order;
         rank * (CAMPAIGN_STEP_TICKS + self.round_trip_ticks)
     }
 
@@ -126,8 +126,8 @@ impl Elections {
     }
 
     /// Sets the place of this node among those that may succeed the leader.
-    pub(crate) fn set_place(&mut self, rank: usize, count: usize) {
-        self.place = (rank, count.max(1));
+    pub(crate) fn set_campaign_order(&mut self, rank: usize, count: usize) {
+        self.campaign_order = (rank, count.max(1));
     }
 
     /// Overrides the election timeout of raft-rs, which comes from the system's random numbers,
@@ -138,13 +138,13 @@ impl Elections {
 
     /// Sets a new election timeout.
     pub(crate) fn renew_timeout(&mut self, node: &mut RawNode<Log>) {
-        self.redraw();
+        self.pick_timeout();
         self.override_timeout(node);
     }
 
     /// Each follower draws from a range of its own, so that two rarely start at the same time.
-    fn redraw(&mut self) {
-        let (rank, count) = self.place;
+    fn pick_timeout(&mut self) {
+        let (rank, count) = self.campaign_order;
         let first = ELECTION_TICKS_MIN + ELECTION_MARGIN_TICKS;
         let from = |rank| first + (ELECTION_TICKS_MAX - first) * rank / count;
         self.timeout_ticks = self.random.between(from(rank), from(rank + 1));

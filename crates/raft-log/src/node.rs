@@ -567,7 +567,7 @@ impl<M: StateMachine> RaftLog<M> {
             self.elections.wait_for_other();
         }
         self.reported = (term, leader, role);
-        self.update_place();
+        self.update_campaign_order();
         out.events.push(Event::Leadership { term, leader, role });
     }
 }

@@ -111,7 +111,7 @@ impl<M: StateMachine> RaftLog<M> {
 
     fn set_membership(&mut self, membership: Membership, out: &mut Output) {
         self.membership = membership;
-        self.update_place();
+        self.update_campaign_order();
         self.activity.retain_members(&self.membership);
         if self.membership.has_removed(self.id) && !self.removed_reported {
             self.removed_reported = true;
@@ -124,7 +124,7 @@ impl<M: StateMachine> RaftLog<M> {
         self.applied = entry.index;
         let proposal = self.take_proposal(entry.index);
         if let Some(change) = convert::change_of(entry) {
-            self.durability.note_change(entry.index);
+            self.durability.record_change(entry.index);
             self.apply_change(change, proposal, out);
         } else if !entry.data.is_empty() {
             let Entry { index, term, .. } = *entry;

@@ -49,7 +49,7 @@ impl Capacity {
 
     /// Notes the room for locks in another node's memory. Its `load` may lag behind that of this
     /// node.
-    pub(crate) fn note(&mut self, slot: u8, size_bytes: u64, load: Option<u64>, own: &Replica) {
+    pub(crate) fn record(&mut self, slot: u8, size_bytes: u64, load: Option<u64>, own: &Replica) {
         let size = |number| usize::try_from(number).unwrap_or(usize::MAX);
         let room = Room { size_bytes: size(size_bytes), load: load.map_or(own.load_count(), size) };
         self.reported[usize::from(slot)] = Some(room);

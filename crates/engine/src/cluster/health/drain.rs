@@ -66,12 +66,12 @@ impl Drain {
     }
 
     /// Notes that all entries of this node are applied, and that its table is empty.
-    pub(crate) const fn note_idle(&mut self) {
+    pub(crate) const fn record_idle(&mut self) {
         self.own.was_idle = self.is_on();
     }
 
     /// Notes a regular report. That of release 0.1.1 or an earlier one says nothing about drains.
-    pub(crate) fn note(&mut self, slot: u8, report: Option<DrainReport>, now: Instant) {
+    pub(crate) fn record(&mut self, slot: u8, report: Option<DrainReport>, now: Instant) {
         self.others[usize::from(slot)] = Some((report, now));
     }
 

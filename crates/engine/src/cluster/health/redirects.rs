@@ -44,7 +44,7 @@ struct Streak {
 
 impl Redirects {
     /// Notes that a request was redirected to a leader that would have served it.
-    pub(crate) fn note(
+    pub(crate) fn record(
         &mut self,
         session: SessionId,
         leader_slot: u8,
@@ -56,7 +56,7 @@ impl Redirects {
             self.streaks.resize(index + 1, None);
         }
 
-        let earlier = self.streaks[index].filter(|streak| streak.goes_on(session, now));
+        let earlier = self.streaks[index].filter(|streak| streak.continues(session, now));
         let streak = self.streaks[index].insert(earlier.unwrap_or(Streak::new(session, now)));
         streak.extend(now);
 
@@ -68,7 +68,7 @@ impl Redirects {
         }
     }
 
-    pub(crate) fn note_leader_change(&mut self) {
+    pub(crate) fn record_leader_change(&mut self) {
         self.streaks.clear();
     }
 
@@ -88,7 +88,7 @@ impl Streak {
     }
 
     /// A new connection may have the index of one that has closed.
-    fn goes_on(&self, session: SessionId, now: Instant) -> bool {
+    fn continues(&self, session: SessionId, now: Instant) -> bool {
         self.session == session && self.last_at.until(now) < REDIRECT_PAUSE_MAX
     }
 

@@ -22,7 +22,7 @@ impl ComparedSettings {
         pairs.any(|((own, other), is_client_facing)| own != other && *is_client_facing)
     }
 
-    pub(crate) fn note(&mut self, slot: u8, numbers: &[u32]) {
+    pub(crate) fn record(&mut self, slot: u8, numbers: &[u32]) {
         numbers.clone_into(&mut self.others[usize::from(slot)]);
     }
 }

@@ -21,8 +21,8 @@ pub(super) struct EntryMemory {
     /// What is left of each full block, oldest first.
     full: VecDeque<BytesMut>,
     /// The buffer for an entry that does not fit, or the rest of the block while one is in it.
-    aside: BytesMut,
-    is_large: bool,
+    overflow: BytesMut,
+    is_in_overflow: bool,
 }
 
 impl EntryMemory {
@@ -35,15 +35,15 @@ impl EntryMemory {
     /// Lets an entry grow beyond [`LARGE_SIZE_BYTES`]. It leaves its block when that is full.
     pub(super) fn enlarge(&mut self, entry: &mut BytesMut) {
         let is_full = entry.capacity() - entry.len() < ROOM_SIZE_BYTES_MIN;
-        if is_full && !std::mem::replace(&mut self.is_large, true) {
-            self.aside.extend_from_slice(entry);
+        if is_full && !std::mem::replace(&mut self.is_in_overflow, true) {
+            self.overflow.extend_from_slice(entry);
             self.swap(entry);
         }
     }
 
     /// Takes a complete entry out, and leaves empty memory for the next one.
     pub(super) fn cut(&mut self, entry: &mut BytesMut) -> Bytes {
-        if std::mem::take(&mut self.is_large) {
+        if std::mem::take(&mut self.is_in_overflow) {
             // The log keeps it for long, and counts its size but no spare capacity.
             let exact = Bytes::copy_from_slice(entry);
             self.swap(entry);
@@ -66,7 +66,7 @@ impl EntryMemory {
 
     fn swap(&mut self, entry: &mut BytesMut) {
         entry.clear();
-        std::mem::swap(entry, &mut self.aside);
+        std::mem::swap(entry, &mut self.overflow);
     }
 }
 

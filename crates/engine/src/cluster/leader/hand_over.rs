@@ -76,7 +76,7 @@ impl HandOver {
     }
 
     /// Notes that the node has become the leader.
-    pub(crate) fn note_leadership(&mut self) {
+    pub(crate) fn record_leadership(&mut self) {
         if self.stage == Stage::Following {
             self.stage = Stage::Draining;
         }

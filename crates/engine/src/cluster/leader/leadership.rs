@@ -24,7 +24,7 @@ pub(crate) struct Leadership {
     /// The last session with each index whose client this leader has recorded.
     recorded_clients: Vec<Option<SessionId>>,
     has_applied_own_entry: bool,
-    has_lifted_tokens: bool,
+    has_raised_token_floor: bool,
     proposed_version: u16,
 }
 
@@ -80,8 +80,8 @@ impl Leadership {
     }
 
     /// Returns `true` the first time.
-    pub(crate) const fn take_token_lift(&mut self) -> bool {
-        !std::mem::replace(&mut self.has_lifted_tokens, true)
+    pub(crate) const fn take_token_floor_raise(&mut self) -> bool {
+        !std::mem::replace(&mut self.has_raised_token_floor, true)
     }
 
     /// The version of the protocol that this leader has proposed to use. 0 if none.
@@ -89,7 +89,7 @@ impl Leadership {
         self.proposed_version
     }
 
-    pub(crate) const fn note_version(&mut self, proposed: u16) {
+    pub(crate) const fn set_proposed_version(&mut self, proposed: u16) {
         self.proposed_version = proposed;
     }
 
@@ -118,10 +118,10 @@ impl Leadership {
     /// Answers every open request. One that was not proposed has no effect, so its client is
     /// redirected. Any other may have taken effect or still may.
     pub(crate) fn end(self, sessions: &mut Sessions, leader: Option<Slot>, orphans: &mut Orphans) {
-        let mut left = self.unanswered.into_left();
+        let mut remaining = self.unanswered.into_remaining();
         for entry in self.proposals.unproposed() {
             each_owner(entry, |owner, kind| {
-                if left.take(owner, kind) {
+                if remaining.take(owner, kind) {
                     let reply = Reply::Moved { request_id: request_id(owner), leader };
                     sessions.post(owner.session, reply);
                 }
@@ -131,13 +131,13 @@ impl Leadership {
         // The connections of these acquires have ended, so no client learns who has the lock.
         for entry in self.proposals.undecided() {
             each_owner(entry, |owner, kind| {
-                if kind == Kind::Acquire && !left.has_acquire(owner) {
+                if kind == Kind::Acquire && !remaining.has_acquire(owner) {
                     orphans.add(Orphan { owner, token: 0 });
                 }
             });
         }
 
-        left.give_up(sessions);
+        remaining.give_up(sessions);
         for session in sessions.ids() {
             sessions.end_all_waiting(session);
         }

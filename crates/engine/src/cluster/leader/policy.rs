@@ -78,7 +78,7 @@ impl Policy {
         self.step_downs
     }
 
-    pub(crate) fn note_report(&mut self, report: &MemberReport, differs: bool, now: Instant) {
+    pub(crate) fn record_report(&mut self, report: &MemberReport, differs: bool, now: Instant) {
         let slot = report.node.slot();
         self.peers[usize::from(slot)] = Some(Peer {
             slot,
@@ -96,11 +96,11 @@ impl Policy {
     }
 
     /// Notes that another node has led until now.
-    pub(crate) fn note_predecessor(&mut self, slot: u8, now: Instant) {
+    pub(crate) fn record_predecessor(&mut self, slot: u8, now: Instant) {
         self.predecessor = Some((slot, now.after(PREDECESSOR_TIME)));
     }
 
-    pub(crate) fn note_operator_step_down(&mut self, now: Instant) {
+    pub(crate) fn record_operator_step_down(&mut self, now: Instant) {
         self.declines_until = now.after(OPERATOR_STEP_DOWN_TIME);
     }
 

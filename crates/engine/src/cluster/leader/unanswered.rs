@@ -142,14 +142,14 @@ impl Unanswered {
     }
 
     /// Returns the requests that are left when leadership ends.
-    pub(super) fn into_left(self) -> Left {
-        let mut left = Left { acquires: self.queued, others: Tally::default() };
+    pub(super) fn into_remaining(self) -> Remaining {
+        let mut remaining = Remaining { acquires: self.queued, others: Tally::default() };
         for Request { owner, kind, generation } in self.undecided {
             if self.counts[owner.session.index() as usize].generation == generation {
-                left.of(kind).add(owner);
+                remaining.of(kind).add(owner);
             }
         }
-        left
+        remaining
     }
 
     #[cfg(test)]
@@ -164,12 +164,12 @@ impl Unanswered {
 }
 
 /// The requests that a former leader still has to answer.
-pub(super) struct Left {
+pub(super) struct Remaining {
     acquires: Tally,
     others: Tally,
 }
 
-impl Left {
+impl Remaining {
     /// Removes a request, which the caller answers. Returns `false` if there is no such one.
     pub(super) fn take(&mut self, owner: Owner, kind: Kind) -> bool {
         self.of(kind).take(owner)
@@ -221,6 +221,6 @@ mod tests {
         unanswered.add(OWNER, Kind::Acquire);
         assert!(!unanswered.take_decided(OWNER, Kind::Other));
         assert!(!unanswered.take_decided(Owner { request_id: 8, ..OWNER }, Kind::Acquire));
-        assert!(unanswered.into_left().has_acquire(OWNER));
+        assert!(unanswered.into_remaining().has_acquire(OWNER));
     }
 }

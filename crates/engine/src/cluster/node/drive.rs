@@ -19,7 +19,7 @@ impl Node {
         self.replica.set_time(now);
         loop {
             self.handle_output(sessions, now);
-            self.lift_tokens(now);
+            self.raise_token_floor(now);
             if !self.propose(now) && !self.continue_hand_over(now) {
                 break;
             }
@@ -34,10 +34,10 @@ impl Node {
         self.has_work = false;
         self.report_checksums(now);
 
-        let may_go_on = self.pending_size_bytes() < PENDING_SIZE_BYTES_MAX / 2
+        let may_resume = self.pending_size_bytes() < PENDING_SIZE_BYTES_MAX / 2
             && self.is_up_to_date()
             && matches!(self.hand_over.stage(), Stage::Inactive | Stage::Following | Stage::Done);
-        if self.has_stalled && may_go_on {
+        if self.has_stalled && may_resume {
             self.has_stalled = false;
             sessions.wake_stalled();
         }
@@ -100,7 +100,7 @@ impl Node {
     ) {
         let has_changed = self.leader_slot != leader_slot;
         if let Some(former) = self.other_leader() {
-            self.policy.note_predecessor(former.get(), now);
+            self.policy.record_predecessor(former.get(), now);
         }
         self.leader_slot = leader_slot;
 
@@ -114,7 +114,7 @@ impl Node {
         }
 
         if has_changed {
-            self.redirects.note_leader_change();
+            self.redirects.record_leader_change();
             self.next_report = now;
             for session in sessions.ids() {
                 sessions.post(session, self.leader_reply());
@@ -130,7 +130,7 @@ impl Node {
         self.leadership = Some(Leadership::default());
         // Only a node with all committed entries wins an election.
         self.catch_up = None;
-        self.hand_over.note_leadership();
+        self.hand_over.record_leadership();
         self.replica.begin_term();
         // These come before any request of the term.
         self.enqueue(Command::ClearWaiters);

@@ -61,7 +61,7 @@ impl Node {
         // A question from the future was that of an earlier process.
         let is_answer = (1..=now.as_nanos()).contains(&report.answer);
         if is_answer && let Some(request) = &mut self.drain_request {
-            request.note_answer(
+            request.record_answer(
                 report.node.slot(),
                 Instant::from_nanos(report.answer),
                 report.drain,
@@ -91,7 +91,7 @@ impl Node {
         }
     }
 
-    pub(super) fn note_if_idle(&mut self) {
+    pub(super) fn record_if_idle(&mut self) {
         let Some(log) = &self.log else { return };
         if !self.drain.is_on() {
             return;
@@ -100,7 +100,7 @@ impl Node {
         let has_proposals = self.leadership.as_ref().is_some_and(|own| own.proposals().count() > 0);
         let is_applied = log.membership().is_voter(log.id()) && log.applied() == log.status().last;
         if is_applied && !has_proposals && self.replica.table().key_count() == 0 {
-            self.drain.note_idle();
+            self.drain.record_idle();
         }
     }
 

@@ -81,7 +81,7 @@ impl Locks for Node {
         // happen in a drain, because a leader of 0.1.5 or earlier sends no `L` behind the refusal.
         let is_granting = !self.drain.is_on() && !self.replica.has_old_leases();
         if is_granting && let Reply::Moved { leader: Some(leader), .. } = reply {
-            self.redirects.note(session, leader.get(), Holders::new(sessions, None), now);
+            self.redirects.record(session, leader.get(), Holders::new(sessions, None), now);
         }
     }
 
@@ -331,9 +331,9 @@ impl Node {
 
     /// Raises the tokens to the clock, once in each term. So a cluster that is restored from a
     /// backup repeats none. Nodes of version 4 would begin a further epoch below them.
-    pub(super) fn lift_tokens(&mut self, now: Instant) {
+    pub(super) fn raise_token_floor(&mut self, now: Instant) {
         if self.replica.version() >= VERSION_DURABLE
-            && self.leadership.as_mut().is_some_and(Leadership::take_token_lift)
+            && self.leadership.as_mut().is_some_and(Leadership::take_token_floor_raise)
         {
             let floor = self.settings.bootstrap.clock_floor(now);
             self.enqueue(Command::RaiseTokenFloor { floor });
