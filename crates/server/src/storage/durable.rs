@@ -1,7 +1,9 @@
-//! The files of a durable single server: those of a node's log, and `state` beside them.
+//! The files of a durable single server: the same log files as a cluster node's, plus the `state`
+//! file.
 //!
-//! **Invariant:** The log counts only beside `state` of version 3, and is created only beside an
-//! earlier version. So a crash while it is created or given up leaves one of the two whole.
+//! **Invariant:** The log is only valid while `state` has version 3, and is only created while
+//! `state` has an earlier version. So a crash while the log is being created or abandoned leaves
+//! one complete record of the locks.
 
 use super::directory::StateError;
 use super::node_files::{Names, NodeFiles};
@@ -16,7 +18,7 @@ use ticketing_engine::limits::LOST_LOG_TOKEN_COUNT;
 pub(crate) struct DurableFiles {
     state: StateDir,
     log: NodeFiles,
-    /// What `state` says about the tokens, in case the log is lost.
+    /// The token floor recorded in the `state` file, which is the fallback if the log is lost.
     token_floor: u64,
 }
 
@@ -29,7 +31,8 @@ impl DurableFiles {
         &self.state
     }
 
-    /// Makes the log the record of the locks. That has to be durable before the first reply.
+    /// Durably records in `state` that the log is now the authoritative copy of the locks. Must be
+    /// called before the first reply.
     pub(crate) fn use_log(&mut self, token_last: u64) -> Result<(), StateError> {
         self.token_floor = token_last;
         self.state.write_in_log(token_last)
@@ -41,7 +44,8 @@ fn log_files(state: &StateDir) -> Result<NodeFiles, StateError> {
     files.map_err(|error| StateError::Io(state.path().into(), error))
 }
 
-/// The run that has left a log which cannot be used. `token_floor` is that of `state`, or 0.
+/// Describes a previous run whose log is unusable: its locks are unknown, and its token ceiling is
+/// set well above the newest readable token. `token_floor` comes from the `state` file, or is 0.
 pub(crate) fn without_log(state: &StateDir, token_floor: u64) -> Result<Predecessor, StateError> {
     let newest = newest_token(&mut log_files(state)?);
     let token_ceiling = match newest.map_err(|error| explain(state.path(), error))?.max(token_floor)
@@ -52,7 +56,7 @@ pub(crate) fn without_log(state: &StateDir, token_floor: u64) -> Result<Predeces
     Ok(Predecessor::without_locks(token_ceiling))
 }
 
-/// Adds the path, and the remedy for a single server.
+/// Converts `error` into a [`StateError`] with the file's path and advice for a single server.
 pub(crate) fn explain(directory: &Path, error: OpenError) -> StateError {
     of_single(Names::single(directory).explain(error))
 }
@@ -111,7 +115,8 @@ impl Files for DurableFiles {
         Ok(!self.state.is_lost() && self.log.is_in_place()?)
     }
 
-    /// `state` comes first. Without a log beside it, it makes the next server wait.
+    /// Rewrites `state` before the log. If the server crashes in between, the next one finds
+    /// `state` without a log, and waits for the old leases.
     fn open_again(&mut self) -> io::Result<Self> {
         self.state.write_in_log(self.token_floor).map_err(io::Error::other)?;
         let files = Self::new(self.state.clone()).map_err(io::Error::other)?;

@@ -4,10 +4,10 @@
 //! old one, although their holders may still be at work. So it grants nothing until those leases
 //! must be over. Saved leases do not age while no server runs.
 //!
-//! A directory does not always tell. A follower that lagged lacks the latest grants. A node of
-//! 0.1.2 or earlier did not record that it ran after a single server, such as the one that the
-//! package starts. And the nodes of an earlier identity resume from their own files, so they ignore
-//! those of a cluster that ran in between.
+//! Not every case can be detected. A follower that lagged lacks the latest grants. A node of 0.1.2
+//! or earlier did not record that it ran after a single server, such as the one that the package
+//! starts. And the nodes of an earlier identity resume from their own files, so they ignore the
+//! files of a cluster that ran in between.
 
 use super::directory::{PREFIX_OF_MARKERS, StateError};
 use super::node_files::{Names, NodeFiles};
@@ -27,21 +27,22 @@ use ticketing_lock_core::{Instant, Loader, lease_time};
 
 /// The numbers of slots that a cluster can have.
 const SLOT_COUNTS: [u8; 2] = [3, 5];
-/// For a table that is read only once, and gets no further keys.
+/// A fixed seed is enough here, because these tables are read once and get no new keys from
+/// clients.
 const HASH_SEED: [u8; 16] = [0; 16];
 const LONGEST_LEASE: Duration = lease_time(LEASE_SECONDS_MAX);
 
-/// Of all foreign locks in a directory, those that last longest.
+/// The longest-lasting locks that another server or cluster has left in a directory.
 #[derive(Debug)]
 pub(crate) struct ForeignLocks {
-    /// The file that begins their record.
+    /// The marker or `state` file of the server that left the locks.
     file: PathBuf,
     pub(crate) time_left: Duration,
 }
 
 impl ForeignLocks {
-    /// What a node has to wait for. That is nothing once it has been a member: its cluster has
-    /// waited at its first start.
+    /// Finds the foreign locks that a cluster node must wait for. `None` once the node has been a
+    /// member, because its cluster already waited when it first started.
     ///
     /// # Errors
     /// If the directory belongs to the same id with another number of slots.
@@ -63,11 +64,13 @@ impl ForeignLocks {
         Ok(Self::longest(clusters.chain(Self::in_single_files(path))))
     }
 
-    /// What a single server has to wait for, and the newest token of those clusters.
+    /// Finds the clusters' locks that a single server must wait for, and those clusters' newest
+    /// token.
     ///
-    /// It has no identity, so files of its own may be older than the clusters'. The tokens tell,
-    /// because its runs begin above the clock, and a node records [`token_after_single`]. The
-    /// server's tokens have to go on above the returned one, so that it waits only once.
+    /// A single server has no identity, so having its own files doesn't prove that it ran last.
+    /// Tokens show the order, because each of its runs starts above the clock, and a node records
+    /// [`token_after_single`]. The server must continue above the returned token, so that it waits
+    /// only once.
     pub(crate) fn of_single(path: &Path) -> Option<(Self, u64)> {
         let own = single::recorded_token(path);
         let token_of = |names: &Names| {
@@ -109,7 +112,7 @@ impl ForeignLocks {
     }
 }
 
-/// The token by which a node shows that it has used the directory after the last single server.
+/// The token that a node records to show that it used the directory after the last single server.
 ///
 /// Its cluster's tokens cannot show that. They count up from the time of the last election, so
 /// they can be below those of a single server that ran on a machine before the node moved there.

@@ -1,7 +1,8 @@
 //! The lock that keeps a second server out of a state directory.
 //!
 //! The directory itself is locked, because scripts remove files that look like stale locks. The
-//! file `lock` is locked too: releases up to 0.1.1 know only that, and NFS cannot lock directories.
+//! `lock` file is locked too, because releases up to 0.1.1 only check that file, and NFS cannot
+//! lock directories.
 
 use super::checked_file::create_directory;
 use super::directory::{FILE_NAME_LOCK, StateError};
@@ -10,7 +11,7 @@ use std::fs::{self, File, TryLockError};
 use std::io;
 use std::path::Path;
 
-/// A directory is locked until this is dropped.
+/// An exclusive lock on a state directory, which is released on drop.
 #[derive(Debug)]
 pub(super) struct DirectoryLock {
     directory: File,
@@ -27,7 +28,8 @@ impl DirectoryLock {
         Self::of(opened.map_err(|error| StateError::Io(path.to_owned(), error))?, path)
     }
 
-    /// Locks what the path leads to now, after this lock has lost its place there.
+    /// Locks whichever directory is now at `path`, after the locked directory or its `lock` file
+    /// was moved or deleted.
     ///
     /// # Errors
     /// As for [`Self::take`].
@@ -55,12 +57,13 @@ impl DirectoryLock {
         Ok(Self { directory, file })
     }
 
-    /// The file `lock`, in which a single server leaves a note.
+    /// The `lock` file. A single server writes a line to it to show that the directory has been
+    /// used.
     pub(super) const fn file(&self) -> &File {
         &self.file
     }
 
-    /// Whether the directory's path still leads to the locked file.
+    /// Whether the `lock` file in `path` is still the file that was locked.
     pub(super) fn is_in_place(&self, path: &Path) -> io::Result<bool> {
         leads_to(&path.join(FILE_NAME_LOCK), &self.file)
     }
@@ -72,7 +75,7 @@ pub(crate) fn is_in_use(path: &Path) -> bool {
     [path, &path.join(FILE_NAME_LOCK)].iter().any(|path| File::open(path).is_ok_and(is_locked))
 }
 
-/// Whether a path leads to a file that is open.
+/// Whether `path` refers to the same file as the handle `open`.
 pub(super) fn leads_to(path: &Path, open: &File) -> io::Result<bool> {
     match fs::metadata(path) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(false),

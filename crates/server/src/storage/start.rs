@@ -1,9 +1,9 @@
-//! Where a run begins after its predecessor: with tokens above all earlier ones, and with no grant
-//! while old leases may run.
+//! Decides how a single server starts after its previous run: its tokens must exceed all earlier
+//! ones, and it must grant nothing while old leases may still be running.
 //!
-//! Tokens begin at the clock, and do not overtake it unless it is set back. So a run without a
-//! state file, even one whose file was lost, begins above all earlier tokens. If a crash has left
-//! the end of a block of tokens ahead of the clock, the run waits for the clock.
+//! Tokens start from the wall clock, and don't overtake it unless it is set back. So even a run
+//! without a state file starts above all earlier tokens. If a crash has left the end of a reserved
+//! block of tokens ahead of the clock, the run waits for the clock to catch up.
 
 use super::single::Predecessor;
 use crate::limits::{TOKEN_BLOCK_SIZE, TOKEN_LIMIT, TOKENS_PER_MILLISECOND, UNIX_MILLISECONDS_MIN};
@@ -11,12 +11,12 @@ use std::fmt;
 use std::time::Duration;
 use ticketing_engine::requests::Persisted;
 
-/// The beginning of a run.
+/// The token floor and the initial wait of a single server's run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Start {
-    /// Every token is larger.
+    /// All tokens of this run will be greater than this.
     pub(crate) token_floor: u64,
-    /// How long nothing is granted.
+    /// How long to wait before the first grant.
     pub(crate) wait: Duration,
     /// How far the tokens are ahead of the clock, because the clock was set back.
     pub(crate) lead: Duration,
@@ -42,7 +42,8 @@ impl fmt::Display for ClockError {
 impl std::error::Error for ClockError {}
 
 impl Start {
-    /// Decides where a run begins. The millisecond has begun, and no earlier run was given it.
+    /// Computes the token floor and the initial wait. `unix_milliseconds` must not be in the
+    /// future, and no earlier run may have used the same value.
     ///
     /// # Errors
     /// If the clock is needed and cannot be right.
@@ -53,7 +54,7 @@ impl Start {
         let token_of_clock = unix_milliseconds
             .checked_mul(TOKENS_PER_MILLISECOND)
             .filter(|token| *token < TOKEN_LIMIT && unix_milliseconds >= UNIX_MILLISECONDS_MIN);
-        // 0 if no file has it.
+        // 0 if no file records the previous run's tokens.
         let token_ceiling = predecessor.map_or(0, |known| known.persisted.token_ceiling);
         let token_of_clock = match token_of_clock {
             Some(token) => token,
@@ -65,7 +66,8 @@ impl Start {
         let ahead = |count: u64| Duration::from_millis(count.div_ceil(TOKENS_PER_MILLISECOND));
         let lead = ahead(token_floor - token_of_clock);
         let lease_time_left = predecessor.map_or(Duration::ZERO, |known| known.lease_time_left);
-        // If the clock was set back, the lead is large. It must not grow with every crash.
+        // If the clock was set back, the lead is too large to wait out. Waiting for one block of
+        // tokens is enough to keep the lead from growing with every crash.
         let wait = lease_time_left.max(lead.min(ahead(TOKEN_BLOCK_SIZE)));
         Ok(Self { token_floor, wait, lead: lead.saturating_sub(wait) })
     }

@@ -10,10 +10,11 @@ use ticketing_lock_core::limits::LEASE_SECONDS_MAX;
 
 const FIRST_LINE: &str = "ticketing-server state 2";
 const FIRST_LINE_OF_FIRST_VERSION: &str = "ticketing-server state 1";
-/// Version 3 says that the locks are in the log. It has one further line.
+/// The start of a version 3 state file, which means that the locks are in the log. Only the token
+/// floor follows.
 const IN_LOG_PREFIX: &str = "ticketing-server state 3\ntoken_floor ";
 const LINE_COUNT: usize = 4;
-/// Most bytes that are read. The lines are short.
+/// The maximum number of bytes to read from a state file. Valid text is much shorter.
 const SIZE_BYTES_MAX: u64 = 4_096;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -24,9 +25,10 @@ pub(crate) struct Head {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum RunState {
-    /// The run was stopped. Leases that are not in the file may run for this many milliseconds.
+    /// The run stopped gracefully. Leases that it didn't save in `locks` may run for this many more
+    /// milliseconds.
     Clean(u64),
-    /// The run goes on or has crashed.
+    /// The server is still running, or has crashed.
     Running,
 }
 
@@ -48,28 +50,29 @@ impl Head {
         Self { persisted: stopped.persisted, run_state: RunState::Clean(milliseconds) }
     }
 
-    /// The text, filled up with empty lines.
+    /// The state file's text, padded with newlines to fill a sector.
     pub(crate) fn sector(&self) -> Sector {
         filled(&self.to_string())
     }
 
-    /// Reads the text, and nothing that follows. `None` if it is not valid.
+    /// Parses the text at the start of `sector`, ignoring the padding. `None` if it is invalid.
     pub(crate) fn read(mut sector: &[u8]) -> Option<Self> {
         read(&mut sector, FIRST_LINE).ok().flatten()
     }
 
-    /// The same for the first version of the format.
+    /// Like [`Self::read`], for version 1 of the format.
     pub(crate) fn read_first_version(reader: &mut impl BufRead) -> io::Result<Option<Self>> {
         read(reader, FIRST_LINE_OF_FIRST_VERSION)
     }
 }
 
-/// The sector beside a log whose tokens have reached this floor.
+/// Builds the content of a version 3 state file, which says that the locks are in the log and that
+/// tokens have reached `token_floor`.
 pub(crate) fn in_log(token_floor: u64) -> Sector {
     filled(&format!("{IN_LOG_PREFIX}{token_floor}"))
 }
 
-/// The floor in such a sector. `None` if it is another one.
+/// Reads the token floor from a version 3 state file. `None` for any other content.
 pub(crate) fn read_in_log(sector: &Sector) -> Option<u64> {
     str::from_utf8(sector).ok()?.strip_prefix(IN_LOG_PREFIX)?.trim_end().parse().ok()
 }

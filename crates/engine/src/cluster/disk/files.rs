@@ -1,9 +1,9 @@
-//! What a node needs of a file system. The server has a real one, the simulation one that loses
-//! what was not synced.
+//! The file system operations that a node needs. The server implements them on real files, and the
+//! simulation on an in-memory disk that loses unsynced writes.
 
 use std::io;
 
-/// One of the two pairs of a log file and a snapshot file.
+/// Selects one of the two log files, which are used in turn, and its snapshot file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Side {
     First,
@@ -21,57 +21,64 @@ impl Side {
     }
 }
 
-/// The files of one cluster identity.
+/// Identifies one of the files that a node keeps in its state directory.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum FileId {
-    /// The file `life-*`, with a floor for the tokens of the next epoch. Written only by nodes of
-    /// protocol version 4.
+    /// The `life-*` file, which holds the token floor for the next epoch. Only nodes of protocol
+    /// version 4 write it.
     Life,
     Log(Side),
     Marker,
     Snapshot(Side),
 }
 
-/// A state directory. A file stays the same once it was used, whatever happens to its name.
+/// A state directory. Files stay open after their first use, so a [`FileId`] keeps referring to the
+/// same file even if someone else moves or deletes it.
 #[allow(clippy::missing_errors_doc, reason = "each returns the error of the file system")]
 pub trait Files: Sized {
-    /// `None` if the file does not exist.
+    /// The file's size in bytes, or `None` if it does not exist.
     fn size(&mut self, file: FileId) -> io::Result<Option<u64>>;
 
-    /// Fills the whole buffer.
+    /// Reads exactly `buffer.len()` bytes, starting at `offset`.
     fn read(&mut self, file: FileId, offset: u64, buffer: &mut [u8]) -> io::Result<()>;
 
-    /// Creates the file if there is none. A sector reaches the disk completely or not at all.
+    /// Writes `bytes` at `offset`, creating the file if necessary. Each sector reaches the disk
+    /// either completely or not at all.
     fn write(&mut self, file: FileId, offset: u64, bytes: &[u8]) -> io::Result<()>;
 
-    /// Creates the file if there is none, and gives it at least this size and the space for it.
+    /// Extends the file to at least `size_bytes` and allocates its disk space, creating the file if
+    /// necessary.
     fn reserve(&mut self, file: FileId, size_bytes: u64) -> io::Result<()>;
 
-    /// Shortens a file.
+    /// Shortens the file to `size_bytes`.
     fn truncate(&mut self, file: FileId, size_bytes: u64) -> io::Result<()>;
 
-    /// Makes the content and the size durable. After an error, that needs a new write: the system
-    /// may have dropped the changes, and report success the next time.
+    /// Makes the file's content and size durable. After an error, the caller must write the data
+    /// again: the OS may have dropped the changes, and would report success for a second sync.
     fn sync(&mut self, file: FileId) -> io::Result<()>;
 
-    /// Gives the name a new content, in one step. [`Self::sync_directory`] makes that durable.
+    /// Atomically replaces the file with one that contains `bytes`. The replacement is durable only
+    /// after [`Self::sync_directory`].
     fn replace(&mut self, file: FileId, bytes: &[u8]) -> io::Result<()>;
 
     /// Removes the file, if it exists.
     fn remove(&mut self, file: FileId) -> io::Result<()>;
 
-    /// Makes durable which files exist.
+    /// Syncs the directory itself, which makes the creation, replacement and removal of files
+    /// durable.
     fn sync_directory(&mut self) -> io::Result<()>;
 
-    /// Whether the directory's path still leads to all files in use.
+    /// Whether all open files are still at their paths, so none has been moved, replaced or
+    /// deleted.
     fn is_in_place(&mut self) -> io::Result<bool>;
 
-    /// The directory to which the path leads now. It is created if there is none. Of the present
-    /// files, only the marker can be used afterwards.
+    /// Opens whichever directory is at the configured path now, creating it if necessary.
+    /// Afterwards, `self` may only be used to access its marker.
     fn open_again(&mut self) -> io::Result<Self>;
 }
 
-/// Reads a part of a file. The error is `OutOfMemory` if it is larger than `memory_left`.
+/// Reads `size_bytes` bytes at `offset`. Fails with `OutOfMemory` if that exceeds `memory_left` or
+/// cannot be allocated.
 pub(super) fn read_part(
     files: &mut impl Files,
     file: FileId,

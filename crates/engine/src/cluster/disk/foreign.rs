@@ -1,5 +1,5 @@
-//! What the files of another identity say about its locks. Its clients may still hold them when a
-//! new server or cluster begins in the same directory. Nothing here changes a file.
+//! Reads the locks that another cluster identity has left in a state directory. Its clients may
+//! still hold them when a new server or cluster starts there. Nothing here modifies a file.
 
 use super::files::Files;
 use super::log_space::LogSpace;
@@ -14,11 +14,11 @@ use ticketing_lock_core::limits::LEASE_SECONDS_MAX;
 use ticketing_lock_core::{Instant, LockTable, TableLimits, lease_time};
 use ticketing_raft_log::{Applied, Entry, Payload};
 
-/// A snapshot brings its own limits.
+/// Placeholder limits for an empty table. Loading a snapshot replaces them.
 const NO_LOCKS: TableLimits = TableLimits { key_count_max: 1, waiters_per_key_max: 1 };
 
-/// Whether the slot may have been a member of the identity that these files belong to. It has not,
-/// if it has only promised to take part in the first start.
+/// Whether these files may belong to a former member of their cluster. Returns `false` only if the
+/// marker is missing, or merely records a promise to take part in the first bootstrap.
 pub fn may_have_been_member(files: &mut impl Files, memory_left: usize) -> bool {
     !Content::read(files, memory_left).is_ok_and(|content| is_unused(&content))
 }
@@ -32,8 +32,8 @@ const fn is_unused(content: &Content) -> bool {
     }
 }
 
-/// How long the leases in these files may still run. If the files do not have the locks, or cannot
-/// be read, that is the longest possible lease.
+/// How long the leases recorded in these files may still run. If a former member's locks are
+/// missing or unreadable, this assumes the longest possible lease.
 pub fn logged_lease_time_left(
     files: &mut impl Files,
     hash_seed: [u8; 16],
@@ -48,8 +48,8 @@ pub fn logged_lease_time_left(
     end.map_or(lease_time(LEASE_SECONDS_MAX), |end| lease_time_left(replica.table(), end))
 }
 
-/// Applies all entries, also those beyond the commit index: the leader may have answered them.
-/// Returns the time of the last record.
+/// Rebuilds the locks in `replica`, and returns the time of the last record. Entries beyond the
+/// recorded commit index are applied too, because the leader may already have answered them.
 fn restore(
     content: Content,
     files: &mut impl Files,

@@ -19,7 +19,7 @@ use ticketing_lock_core::{Command, Instant, Owner, SessionId, Stored, TableLimit
 use ticketing_raft_log::limits::ELECTION_TICKS_MAX;
 use ticketing_raft_log::{Entry, NodeId, Output, Payload, RaftLog, StateMachine, Write};
 
-/// The records after the first one of a sample.
+/// The number of records that follow the first one in the sample log.
 pub(super) const RECORD_COUNT: u64 = 3;
 pub(super) const NOW: Instant = Instant::from_nanos(0);
 pub(super) const SETTINGS: OpenSettings<'static> = OpenSettings {
@@ -82,8 +82,8 @@ pub(super) fn written(jobs: &[Job]) -> (SimulatedFiles, Store<SimulatedFiles>) {
     (files, store)
 }
 
-/// The first byte chooses what the others replace: the marker, the snapshot, the content of the
-/// last record, or a part of a file.
+/// Opens a corrupted directory. The first input byte chooses what the remaining bytes replace: the
+/// marker, the snapshot, the content of the last record, or a part of a log file.
 ///
 /// # Panics
 /// If the content breaks the reader or the log.

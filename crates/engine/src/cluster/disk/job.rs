@@ -1,23 +1,24 @@
-//! What a node asks of its disk, and the answer.
+//! The jobs that a node hands to its disk thread, and their outcomes.
 
 use super::marker::{Marker, Member};
 use super::record::{Record, Snapshot};
 use bytes::Bytes;
 
-/// One step that ends with a sync. After an error it can be repeated.
+/// A unit of disk work that ends with a sync. It can be retried after an error.
 #[derive(Clone, Debug)]
 pub struct Job(pub(super) Step);
 
 #[derive(Clone, Debug)]
 pub(super) enum Step {
-    /// Replaces the marker by one without a log.
+    /// Writes a marker that refers to no log, which abandons the current log if there is one.
     Marker(Marker),
     /// Writes a part of the next snapshot. Records can be written between two parts.
     Piece { offset: u64, bytes: Bytes },
-    /// `checks_directory`: first checks that the directory is still in its place.
+    /// Appends a record to the log. If `checks_directory` is set, the store first checks that its
+    /// files haven't been moved, deleted or truncated.
     Record { record: Record, checks_directory: bool },
-    /// Begins the other log file, at the snapshot whose parts were written. Without a log, this
-    /// begins that of the member.
+    /// Switches to the other log file, which starts from the snapshot that the preceding `Piece`
+    /// steps wrote. If there is no log yet, this creates one for `member`.
     Switch { record: Record, snapshot: Snapshot, data: Bytes, member: Member },
 }
 
@@ -27,11 +28,12 @@ pub enum Outcome {
     Done {
         /// Whether the log has grown enough for a snapshot.
         wants_snapshot: bool,
-        /// Whether it has grown so much that the snapshot must not wait.
+        /// Whether the log has grown so large that its snapshot can no longer wait for a snapshot
+        /// transfer to a peer.
         is_snapshot_overdue: bool,
     },
-    /// The directory was moved or emptied, or a file was cut. The job was not done, and there
-    /// is no log any more.
+    /// The directory was moved or emptied, or a file was truncated. The job was not done, and the
+    /// log has been abandoned.
     Moved,
     /// The record does not fit into its log file, which cannot grow. Nothing of it was written.
     NoSpace,

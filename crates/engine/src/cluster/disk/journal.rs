@@ -1,5 +1,5 @@
-//! Decides what a node writes next. The disk has one job at a time, and whatever happens meanwhile
-//! goes into the next record: that is the group commit.
+//! Decides what a node writes to disk next. Only one job runs at a time, and all changes that
+//! arrive meanwhile go into the next record (group commit).
 
 use super::job::{Job, Outcome, Step};
 use super::marker::{Marker, Member, Standing};
@@ -16,15 +16,15 @@ use ticketing_raft_log::{RaftLog, SnapshotMeta, StateMachine, Write};
 
 type Log = RaftLog<Replica>;
 
-/// The next snapshot for the disk.
+/// The progress of the next snapshot to be written to disk.
 #[derive(Debug)]
 enum Checkpoint {
     None,
-    /// It begins at this time, once no snapshot for a peer is in the way.
+    /// The export should start at this time, but may have to wait for a peer's snapshot.
     Due(Instant),
-    /// The replica exports its table in slices.
+    /// The replica is serialising its lock table, one slice per tick.
     Exporting(Snapshot),
-    /// The parts before the offset are given to the disk.
+    /// The snapshot is being written. The bytes before `offset` have been handed out as jobs.
     Writing {
         snapshot: Snapshot,
         data: Bytes,
@@ -35,23 +35,24 @@ enum Checkpoint {
 #[derive(Debug)]
 enum Disk {
     Idle,
-    /// It has had a job since then.
+    /// A job has been running since this time.
     Busy(Instant),
-    /// A job has failed, and is repeated from this time on.
+    /// The job has failed, and will be retried at the given time.
     Pausing(Job, Instant),
     Retrying(Job),
 }
 
-/// What of a node is not on its disk yet.
+/// Tracks what a node still has to write to disk, and turns it into jobs.
 #[derive(Debug)]
 pub(crate) struct Journal {
     slot: u8,
     version: u16,
     sizes: Sizes,
-    /// The highest token that a marker or a record has had.
+    /// The highest fencing token that has been put into a marker or a log record.
     token_floor: u64,
     restart_count: u64,
-    /// The member's running time less the time of this process, in wrapping nanoseconds.
+    /// Nanoseconds to add (wrapping) to this process's clock to get the member's total running time
+    /// across restarts.
     time_offset: u64,
     member: Option<Member>,
     /// The marker to write before anything else.
@@ -59,19 +60,22 @@ pub(crate) struct Journal {
     is_marker_unwritten: bool,
     /// Whether a bootstrapping or resumed member has not written its first record yet.
     is_log_starting: bool,
-    /// Whether further records continue what the files have. Otherwise a snapshot comes first.
+    /// Whether new records can be appended to the log on disk. If not, a snapshot must be written
+    /// first.
     can_append: bool,
-    /// Whether it is not attached because a record has found no space. That record is still due.
+    /// Whether appending has stopped because a record didn't fit. The content of that record still
+    /// has to be written.
     is_log_full: bool,
     checkpoint: Checkpoint,
     is_snapshot_overdue: bool,
     was_piece_last: bool,
-    /// Whether a record is due even if it is empty, and when the last such one was written.
+    /// Whether the next record should also check that the files are still in place. Such a record
+    /// is written even if it is empty.
     is_directory_check_due: bool,
     directory_checked_at: Instant,
     is_closing: bool,
     disk: Disk,
-    /// Since when no job has succeeded although there was one, and the last error.
+    /// When the oldest job that is still running or being retried was handed out.
     unanswered_since: Option<Instant>,
     error: Option<String>,
     recent_syncs: SyncTimes,
@@ -107,7 +111,8 @@ impl Journal {
         }
     }
 
-    /// Continues a log after its last record. The time in which no process ran does not count.
+    /// Continues an existing log after its `last` record. The member's running time resumes from
+    /// that record, so downtime doesn't count.
     pub(super) fn resuming(self, member: Member, last: &Record, now: Instant) -> Self {
         Self {
             member: Some(member),
@@ -119,7 +124,8 @@ impl Journal {
         }
     }
 
-    /// For a resumed member whose log file has no space for the record of its start.
+    /// Schedules a snapshot and a switch to the other log file. Used when a resumed member's log
+    /// file is too full for the record of its restart.
     pub(super) fn begin_with_snapshot(&mut self, now: Instant) {
         self.can_append = false;
         self.is_log_full = true;
@@ -127,7 +133,7 @@ impl Journal {
         self.checkpoint = Checkpoint::Due(now);
     }
 
-    /// Gives up the log, if there is one, and writes this marker.
+    /// Abandons the log, if there is one, and schedules a write of the marker with the given state.
     pub(crate) fn mark(&mut self, standing: Standing, token_floor: u64) {
         self.token_floor = self.token_floor.max(token_floor);
         self.pending_marker = Some(standing);
@@ -146,13 +152,15 @@ impl Journal {
         self.checkpoint = Checkpoint::Due(now);
     }
 
-    /// The log of an admitted process begins with its first snapshot. An earlier one is void.
+    /// Abandons any earlier log when this process is admitted as `member`. The new log starts with
+    /// the first snapshot from the leader.
     pub(crate) fn join(&mut self, member: Member) {
         self.mark(Standing::Retired, member.beginning.token_floor);
         self.member = Some(member);
     }
 
-    /// Writes the leader's snapshot in place of the log, and of any own snapshot.
+    /// Schedules a write of the leader's snapshot, which replaces the log and any local snapshot in
+    /// progress.
     pub(crate) fn install(&mut self, meta: SnapshotMeta, data: Bytes, now: Instant) {
         if self.member.is_some() {
             let snapshot = Snapshot { meta, form: Stored::Untimed, time: self.running_time(now) };
@@ -161,7 +169,8 @@ impl Journal {
         }
     }
 
-    /// Ends the log with an empty record, so that nothing is in the place that may count as torn.
+    /// Schedules an empty final record for shutdown. Recovery discards an invalid last record as a
+    /// torn write, so acknowledged entries shouldn't be left in that position.
     pub(crate) fn close(&mut self, log: Option<&mut Log>, replica: &mut Replica) {
         if !std::mem::replace(&mut self.is_closing, true) {
             self.is_directory_check_due = true;
@@ -169,24 +178,26 @@ impl Journal {
         }
     }
 
-    /// Whether all is written that can be.
+    /// Whether shutdown can proceed, because everything is written or writes to the log are
+    /// failing.
     pub(crate) fn is_closed(&self, log: Option<&Log>) -> bool {
         let is_idle = matches!((&self.disk, &self.checkpoint), (Disk::Idle, Checkpoint::None));
         let has_log = self.can_append || self.is_log_full;
         is_idle && !self.has_job(log) || has_log && self.error.is_some()
     }
 
-    /// Whether no message may leave the node, because the directory does not know its role yet.
+    /// Whether outgoing messages must be held back, because a new marker or this process's first
+    /// log record isn't durable yet.
     pub(crate) fn is_silent(&self) -> bool {
         self.is_marker_unwritten || self.is_log_starting
     }
 
-    /// Why the directory cannot be written, if it cannot.
+    /// The reason why the state directory can't be written, or `None` if the disk is healthy.
     pub(crate) fn fault(&self, now: Instant) -> Option<&str> {
         self.error.as_deref().or(self.is_overdue(now).then_some("the disk does not answer"))
     }
 
-    /// Whether the log has waited too long for a job that hangs or fails.
+    /// Whether a disk job has been hanging or failing for at least `DISK_TIME_MAX`.
     pub(crate) fn is_overdue(&self, now: Instant) -> bool {
         self.delay(now) >= DISK_TIME_MAX
     }
@@ -199,7 +210,7 @@ impl Journal {
         self.syncs
     }
 
-    /// How long the disk has not answered.
+    /// How long the node has been waiting for a disk job to succeed. Zero if it isn't waiting.
     pub(crate) fn delay(&self, now: Instant) -> Duration {
         self.unanswered_since.map_or(Duration::ZERO, |since| since.until(now))
     }
@@ -208,10 +219,11 @@ impl Journal {
         Instant::from_nanos(now.as_nanos().wrapping_add(self.time_offset))
     }
 
-    /// Does what is due by time, and one slice of a snapshot.
+    /// Schedules the retries, directory checks and snapshots that are due, and exports one slice of
+    /// the snapshot in progress.
     pub(crate) fn tick(&mut self, log: Option<&mut Log>, replica: &mut Replica, now: Instant) {
         self.disk = match std::mem::replace(&mut self.disk, Disk::Idle) {
-            // The marker ends the log that the job was for.
+            // Don't retry the job, because the pending marker supersedes it.
             Disk::Pausing(..) if self.pending_marker.is_some() => Disk::Idle,
             Disk::Pausing(job, until) if now >= until => Disk::Retrying(job),
             other => other,
@@ -237,8 +249,9 @@ impl Journal {
         }
     }
 
-    /// A second snapshot takes memory. But a transfer takes any time, so the log waits for its end
-    /// only while it can do without the snapshot.
+    /// Whether a snapshot for the disk may start now. To avoid holding two snapshots in memory, it
+    /// normally waits for a transfer to a peer. But a transfer can take arbitrarily long, so an
+    /// urgent snapshot only waits until the peer's snapshot has been exported.
     fn may_export(&self, log: &Log) -> bool {
         let can_wait = self.can_append && !self.is_snapshot_overdue;
         !(log.is_making_snapshot() || can_wait && log.has_snapshot_for_peer())
@@ -261,7 +274,8 @@ impl Journal {
         self.can_append && (self.is_directory_check_due || log.wants_write())
     }
 
-    /// The next job, if the disk has none. [`Self::finish`] has to follow.
+    /// Returns the next job, if there is one and the disk is free. The caller must report its
+    /// result with [`Self::finish`].
     pub(crate) fn take_job(
         &mut self,
         log: Option<&mut Log>,
@@ -283,7 +297,8 @@ impl Journal {
         }))
     }
 
-    /// Records and the parts of a snapshot take turns.
+    /// Chooses the next write, alternating between log records and snapshot pieces if both are
+    /// pending.
     fn next_step(&mut self, log: &mut Log, replica: &Replica, now: Instant) -> Step {
         let is_record_next = std::mem::take(&mut self.was_piece_last) && self.wants_record(log);
         match std::mem::replace(&mut self.checkpoint, Checkpoint::None) {
@@ -323,7 +338,7 @@ impl Journal {
         Record { write, time: self.running_time(now), token_last, restart_count, version }
     }
 
-    /// Takes the result of a job. Returns whether the last write of the log is durable now.
+    /// Handles the result of a job. Returns whether the Raft log's latest write is now durable.
     pub(crate) fn finish(
         &mut self,
         job: Job,
@@ -341,7 +356,7 @@ impl Journal {
             Ok(outcome) => outcome,
             Err(error) => {
                 self.error = Some(error);
-                // The log can go on without this snapshot, as long as it has space.
+                // The snapshot can wait, as long as the log file has space for more records.
                 if self.can_append && matches!(job.0, Step::Piece { .. }) {
                     self.unanswered_since = None;
                     self.postpone_checkpoint(log, replica, Checkpoint::Due(retry_at));
@@ -376,7 +391,7 @@ impl Journal {
 
         self.unanswered_since = None;
         self.is_log_full = false;
-        // A snapshot that cannot be written stays a fault while records succeed.
+        // Keep the error while a snapshot is outstanding, even if records can be written.
         if !wants_snapshot {
             self.error = None;
         } else if self.can_append && matches!(self.checkpoint, Checkpoint::None) && !self.is_closing
@@ -393,10 +408,11 @@ impl Journal {
         matches!(job.0, Step::Record { .. } | Step::Switch { .. })
     }
 
-    /// Lets a snapshot and the other file take what has found no space. If that lacks space too, a
-    /// later snapshot is tried: fewer entries follow it.
+    /// Handles a record that didn't fit, by scheduling a snapshot and a switch to the other log
+    /// file. If that file lacks space too, this retries with a later snapshot, which leaves fewer
+    /// entries to write after it.
     fn leave_full_file(&mut self, now: Instant) {
-        // The marker ends the log that the job was for.
+        // The pending marker abandons this log anyway.
         if self.pending_marker.is_some() {
             return;
         }
@@ -411,7 +427,8 @@ impl Journal {
         }
     }
 
-    /// Drops a snapshot that the log can do without.
+    /// Abandons the snapshot in progress and sets the checkpoint state to `next`. Does nothing if
+    /// the log can't continue without that snapshot.
     fn postpone_checkpoint(
         &mut self,
         log: Option<&mut Log>,

@@ -7,14 +7,15 @@ use super::record::{BLOCK_SIZE_BYTES, Base, HEAD_SIZE_BYTES, Head, Record, is_wh
 use bytes::Bytes;
 use std::io;
 
-/// Space is filled with zeros in steps of this size, ahead of the records. A sync is faster if it
-/// changes only data, and nothing that the file system knows about it.
+/// A log file is zero-filled ahead of its records in steps of this size. Later syncs are then
+/// faster, because they change no file system metadata.
 const FILL_SIZE_BYTES: u64 = 256 * 1024;
-/// A file that is too small for a record grows by this part more, because that takes three syncs.
+/// When a log file must grow to fit a record, it gets 1/`GROWTH_DIVISOR` extra, because growing
+/// takes three syncs.
 const GROWTH_DIVISOR: u64 = 8;
-/// A larger buffer is freed after its record.
+/// The largest write buffer that is kept for reuse. A larger one is freed after the write.
 const KEPT_BUFFER_SIZE_BYTES: usize = 1024 * 1024;
-/// Size of the pieces in which a file is searched.
+/// How many bytes are read at a time when scanning a log file for records.
 const SEARCH_SIZE_BYTES: u64 = 256 * BLOCK_SIZE_BYTES as u64;
 
 /// Where a record is, or where the next one goes.
@@ -42,7 +43,7 @@ impl Found {
 /// Finds the records of one log.
 pub(super) struct Reader {
     id: LogId,
-    /// By side. 0 for a missing file.
+    /// The size of each log file in bytes, indexed by `Side`. 0 for a missing file.
     sizes: [u64; 2],
 }
 
@@ -72,7 +73,8 @@ impl Reader {
         Ok(is_whole.then(|| Found { place, sequence: head.sequence, bytes: bytes.into() }))
     }
 
-    /// Searches both files for the record with the highest number, if that is at least `sequence`.
+    /// Scans both log files for the valid record with the highest sequence number, ignoring records
+    /// numbered below `sequence`.
     pub(super) fn newest_from(
         &self,
         files: &mut impl Files,
@@ -106,20 +108,22 @@ pub(super) struct Writer {
     id: LogId,
     place: Place,
     sequence: u64,
-    /// Up to where this process has written each file, by side.
+    /// The offset up to which this process has written records or zeros to each log file, indexed
+    /// by `Side`.
     filled: [u64; 2],
     buffer: Vec<u8>,
 }
 
 impl Writer {
-    /// For a log without records. Its first file is that of the first side.
+    /// Creates a writer for an empty log. It starts on `Side::Second`, so that the first record
+    /// switches to `Side::First`.
     pub(super) const fn new(id: LogId, space: LogSpace) -> Self {
         let place = Place { side: Side::Second, offset: 0 };
         Self { space, id, place, sequence: 0, filled: [0; 2], buffer: Vec::new() }
     }
 
-    /// Continues after the last record. That is written again first: after a kill or a failed sync
-    /// it may be in the system's cache alone.
+    /// Creates a writer that continues after the `last` record. That record is rewritten first,
+    /// because after a kill or a failed sync it may exist only in the page cache.
     pub(super) fn resume(
         files: &mut impl Files,
         id: LogId,
@@ -129,7 +133,8 @@ impl Writer {
         let file = FileId::Log(last.place.side);
         files.write(file, last.place.offset, &last.bytes)?;
         files.sync(file)?;
-        // The marker may lack the sizes, and a copy of a file may lack its space.
+        // Put each file's size into the marker, and allocate its space. An older marker may lack
+        // the sizes, and a copied file may have lost its reserved space.
         for side in Side::BOTH {
             let size_bytes = files.size(FileId::Log(side))?.unwrap_or(0);
             space.grow(files, side, size_bytes)?;
@@ -138,7 +143,7 @@ impl Writer {
         Ok(Self { place: last.next_place(), sequence, ..Self::new(id, space) })
     }
 
-    /// The side whose files are not needed.
+    /// The side whose log and snapshot files are not in use, and may be overwritten.
     pub(super) const fn spare_side(&self) -> Side {
         self.place.side.other()
     }
@@ -148,8 +153,9 @@ impl Writer {
         self.place.offset
     }
 
-    /// Writes a record durably. One with a base begins the spare file. Returns whether there was
-    /// space for it. The file does not grow beyond `size_bytes_max`.
+    /// Writes and syncs a record. With a `base`, it becomes the first record of the spare log file.
+    /// Returns `false` if the record doesn't fit, because the disk is full or the file would have
+    /// to grow beyond `size_bytes_max`.
     pub(super) fn append(
         &mut self,
         files: &mut impl Files,

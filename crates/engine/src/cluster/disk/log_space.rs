@@ -4,11 +4,12 @@ use super::files::{FileId, Files, Side};
 use super::marker::Marker;
 use std::io;
 
-/// The space for the records of one log.
+/// Manages the sizes of the two log files, and keeps the marker in step with them.
 #[derive(Debug)]
 pub(super) struct LogSpace {
     marker: Marker,
-    /// Whether the directory has this marker. Until then, it changes only in memory.
+    /// Whether the marker has been written to the directory. Until then, updates to it are only
+    /// made in memory.
     is_marker_written: bool,
 }
 
@@ -21,17 +22,17 @@ impl LogSpace {
         self.marker
     }
 
-    /// Notes that [`Self::marker`] was written.
+    /// Records that [`Self::marker`] is on disk, so later updates must be written too.
     pub(super) const fn set_marker_written(&mut self) {
         self.is_marker_written = true;
     }
 
-    /// Up to where records may be written.
+    /// The log file's size according to the marker. No record may extend beyond it.
     pub(super) const fn size_bytes(&self, side: Side) -> u64 {
         self.marker.log_sizes[side as usize]
     }
 
-    /// Whether a file is shorter than it was.
+    /// Whether either log file is shorter than the size recorded in the marker.
     pub(super) fn is_truncated(&self, files: &mut impl Files) -> io::Result<bool> {
         for side in Side::BOTH {
             if files.size(FileId::Log(side))?.unwrap_or(0) < self.size_bytes(side) {
@@ -41,14 +42,15 @@ impl LogSpace {
         Ok(false)
     }
 
-    /// Gives a file at least this size and the space for it, as far as the disk has it.
+    /// Tries to extend a log file to `size` bytes, and records the size that it reached in the
+    /// marker.
     pub(super) fn grow(&mut self, files: &mut impl Files, side: Side, size: u64) -> io::Result<()> {
-        // Zeros in place of the lost records would hide the damage.
+        // Extending a truncated file would replace its lost records with zeros and hide the damage.
         if self.is_truncated(files)? {
             return Err(io::Error::other("a log file was cut"));
         }
         let file = FileId::Log(side);
-        // The record that needs the space reports its lack.
+        // Ignore a full disk here. It is reported when a record doesn't fit.
         let _ = files.reserve(file, size);
         let size = files.size(file)?.unwrap_or(0);
         if size > self.size_bytes(side) {
@@ -75,8 +77,8 @@ impl LogSpace {
         self.change(files, marker)
     }
 
-    /// Notes the number of the first record of the file in use. That record has to be durable, or
-    /// a power cut would look like damage.
+    /// Stores the sequence number of the current log file's first record in the marker. That record
+    /// must already be durable, or a power cut would look like damage.
     pub(super) fn set_first_sequence(
         &mut self,
         files: &mut impl Files,

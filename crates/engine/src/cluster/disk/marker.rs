@@ -1,8 +1,8 @@
-//! The marker, which is a node's metadata file: one sector that says what the slot is.
+//! The marker, which is a node's metadata file: one sector that records its membership state.
 //!
 //! The bytes are `format u32 = 2 · delimited Protocol Buffers message · zeros · BLAKE3 hash`.
-//! Its format stands for the log and snapshot files too. Nodes of protocol version 4 check the same
-//! hash, and refuse to use another format than 1.
+//! The format number also covers the log and snapshot files. Nodes of protocol version 4 check the
+//! same hash, and refuse any format other than 1.
 
 use super::files::{FileId, Files};
 use crate::peer::message::Beginning;
@@ -13,35 +13,37 @@ use ticketing_raft_log::NodeId;
 pub(super) const FORMAT: u32 = 2;
 pub(super) const SECTOR_SIZE_BYTES: usize = 512;
 
-/// A secret key of the checksums of one log. So no record of an earlier log is valid, and no client
-/// can choose keys that look like a record.
+/// The secret key for the checksums of a log's records. It keeps leftovers of an earlier log from
+/// passing as valid, and keeps clients from crafting lock keys that look like a record.
 pub(super) type LogId = [u8; blake3::KEY_LEN];
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Marker {
     pub(super) slot: u8,
-    /// The highest token that the slot knew when this was written, also from a single server's
-    /// files in its directory. 0 if it knew none.
+    /// The highest fencing token that the node knew of when it wrote the marker, or 0. This
+    /// includes tokens from a single server's files in the same directory.
     pub(super) token_floor: u64,
     pub(super) standing: Standing,
-    /// By side, for a member: no log file is shorter. A file grows before this does, and is cut
-    /// after it. Release 8ddc834 leaves zeros here at its start, before it cuts any file.
+    /// The minimum size of each of a member's log files, indexed by `Side`. The value is raised
+    /// after the file grows, and lowered before it is truncated. Release 8ddc834 resets these sizes
+    /// to zero at startup, before it truncates any file.
     pub(super) log_sizes: [u64; 2],
-    /// For a member: a log file has begun with the record of this number, so a start must not
-    /// resume from an earlier one. Release 0.1.1 and those before it leave 0 here.
+    /// The sequence number of the first record in a member's current log file. Recovery must not
+    /// use a file that starts earlier. Releases up to 0.1.1 leave this at 0.
     pub(super) first_sequence: u64,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Standing {
-    /// The log with this id is that of a member.
+    /// The node is a member, and its log has this id.
     Member(Member, LogId),
     /// The slot may take part in the bootstrap of a further epoch, until this Unix time.
     Permit { until_milliseconds: u64 },
-    /// The slot has promised a round, and has not been a member since. It keeps its permit, so that
-    /// an interrupted round can be repeated.
+    /// The node has promised to take part in a bootstrap round, and has not become a member since.
+    /// It keeps any permit, so that an interrupted round can be repeated.
     Promised { round: u64, beginning: Beginning, permit_until_milliseconds: Option<u64> },
-    /// The slot has been a member or is becoming one, and has no log. It joins as a new member.
+    /// The node has no log, because it gave up its membership or is still joining. After a restart,
+    /// it joins as a new member.
     Retired,
 }
 
@@ -68,7 +70,7 @@ struct Fields {
     slot: u32,
     #[prost(fixed64, tag = "3")]
     token_floor: u64,
-    /// Of a member, or the promised round.
+    /// A member's group id, or the number of the promised bootstrap round.
     #[prost(fixed64, tag = "4")]
     group: u64,
     #[prost(fixed64, tag = "5")]
@@ -96,11 +98,12 @@ impl Marker {
         Self { slot, token_floor, standing, log_sizes: [0; 2], first_sequence: 0 }
     }
 
-    /// Writes the marker durably. From then on a life file is void, so it is removed.
+    /// Writes the marker durably, and removes any legacy `life-*` file, which the marker
+    /// supersedes.
     pub(super) fn write(&self, files: &mut impl Files) -> io::Result<()> {
         let sector = self.encode();
         if files.size(FileId::Marker)? == Some(SECTOR_SIZE_BYTES as u64) {
-            // This needs no free space, and reaches a file that was moved.
+            // Overwriting in place needs no free space, and works even if the file was moved.
             files.write(FileId::Marker, 0, &sector)?;
             files.sync(FileId::Marker)?;
         } else {
@@ -149,7 +152,7 @@ impl Marker {
         sector
     }
 
-    /// Decodes what follows the format.
+    /// Decodes a marker from the bytes after its format number.
     pub(super) fn decode(bytes: &[u8]) -> Option<Self> {
         let fields = Fields::decode_length_delimited(bytes).ok()?;
         let Fields { group, token_floor, permit_until_milliseconds, .. } = fields;
@@ -179,7 +182,8 @@ impl Marker {
     }
 }
 
-/// The size of the content before the hash at the end, if that is right.
+/// Verifies the hash at the end of `file`, and returns the size of the content before it. `None` if
+/// the hash is missing or wrong.
 pub(super) fn checked_size(file: &[u8]) -> Option<usize> {
     let (content, checksum) = file.split_last_chunk()?;
     (blake3::hash(content) == *checksum).then_some(content.len())

@@ -1,7 +1,7 @@
 //! The state directory of a node: its formats, and the order in which it is written.
 //!
-//! - The *marker* is the metadata file. It says what the slot is: a member, or one of the states
-//!   before and after that.
+//! - The *marker* is the metadata file. It records whether the node is a member, has promised a
+//!   bootstrap round, has retired or has a permit.
 //! - Two *log files* are used in turn. Each begins with a record that names a snapshot, and has one
 //!   further record for each sync.
 //! - Two *snapshot files*, one for each log file.
@@ -9,16 +9,16 @@
 //! The `Journal` is part of the node and decides on the next [`Job`]. A
 //! [`Store`] carries it out, outside the node's lock, on whatever [`Files`] it is given.
 //!
-//! **Invariant:** A write begins only after the sync of the one before has returned. So only the
-//! last record can be torn, and a bad record before a valid one is damage.
+//! **Invariant:** A write begins only after the previous write's sync has returned. So only the
+//! last record can be torn, and an invalid record before a valid one means damage.
 //!
-//! **Invariant:** A log counts only beside a marker with its id.
+//! **Invariant:** A log is valid only while the marker contains its id.
 //!
-//! **Invariant:** A record is written only within the size that the marker names for its file. So a
-//! file that was cut is known as such, even if it ends with a whole record.
+//! **Invariant:** A record never extends beyond the file size recorded in the marker. So a
+//! truncated file is detected even if it ends with a complete record.
 //!
-//! **Invariant:** Nothing in a log file is acknowledged before the marker names its first record.
-//! So the older file never passes for the whole log.
+//! **Invariant:** Nothing in a log file is acknowledged until the marker contains the number of
+//! that file's first record. So the older file is never mistaken for the whole log.
 
 mod files;
 pub mod foreign;

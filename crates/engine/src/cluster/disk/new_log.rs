@@ -1,5 +1,5 @@
-//! The log of a durable single server: a group of one voter, which needs no bootstrap. It begins
-//! with what the run before it has left.
+//! Creates the log of a durable single server from the state that its previous run left. Such a
+//! server is a Raft group with one voter, so it needs no bootstrap.
 
 use super::files::Files;
 use super::marker::Member;
@@ -17,20 +17,20 @@ use ticketing_lock_core::{Command, Instant, LockTable, Stored};
 use ticketing_raft_log::{Membership, NodeId, SnapshotMeta, Write};
 use ticketing_wire_codec::limits::TOKEN_MIN;
 
-/// What a new log begins with.
+/// The state that a new log takes over from the previous run.
 #[derive(Debug)]
 pub struct Inheritance {
     /// The locks that are held.
     pub table: LockTable,
     pub clients: Clients,
-    /// Every further token is larger.
+    /// All new fencing tokens will be greater than this.
     pub token_floor: u64,
-    /// How long leases may still run that are not in the table.
+    /// How much longer clients may hold old locks that are missing from `table`.
     pub lease_time_left: Duration,
 }
 
-/// Replaces the log in these files by a new one, which [`super::open`] then resumes. `now` is a
-/// time of the table's clock.
+/// Replaces the log in `files` with a new one, which [`super::open()`] can then resume. `now` must
+/// be on the same clock as the inherited table.
 ///
 /// # Errors
 /// Returns the error of the file system. The former log may be damaged then.
@@ -59,7 +59,7 @@ pub fn write_new_log<F: Files>(
     let record = Record { write, time, token_last, restart_count: 0, version: settings.version };
     let snapshot = Snapshot { meta, form: Stored::Timed, time };
     let beginning = Beginning { token_floor: token_last, ..Beginning::default() };
-    // No message ever carries the group, so any number will do.
+    // A single server has no peers to send its group id to, so any number will do.
     let member = Member { group: settings.seed, node, beginning };
 
     let mut store = Store::new(files, settings.slot, settings.sizes, settings.log_id);

@@ -2,8 +2,8 @@
 //!
 //! Such a node's marker is empty while it runs. At a graceful stop it gets the member's state:
 //! `format u32 = 1 · size of the head u32 · head · locks · BLAKE3 hash`. The head is a Protocol
-//! Buffers message, and the locks have the time that their leases had left. The life file is a
-//! sector with a floor for tokens. Version 1 left only an empty marker.
+//! Buffers message, and each lock includes the time left on its lease. The `life-*` file is one
+//! sector that holds a token floor. Version 1 left only an empty marker.
 
 use super::files::{FileId, Files};
 use super::marker::{Member, SECTOR_SIZE_BYTES, checked_size};
@@ -19,7 +19,8 @@ use ticketing_raft_log::{Entry, NodeId, SnapshotMeta, Write};
 
 pub(super) const FORMAT: u32 = 1;
 
-/// The state of a stopped member, as the beginning of a log.
+/// The state that a version 4 node saved when it stopped, converted into the snapshot and first
+/// record of a new log.
 pub(super) struct Stopped {
     pub(super) member: Member,
     pub(super) record: Record,
@@ -27,7 +28,8 @@ pub(super) struct Stopped {
     pub(super) data: Vec<u8>,
 }
 
-/// Field 16, the processes of other members, is not needed.
+/// The header of a format 1 marker. Field 16, which lists other members' processes, is omitted
+/// because it isn't needed.
 #[derive(Clone, PartialEq, Message)]
 struct Head {
     #[prost(uint32, tag = "1")]
@@ -40,7 +42,7 @@ struct Head {
     node: u64,
     #[prost(uint64, tag = "5")]
     term: u64,
-    /// 0 if there is none.
+    /// The node that this member voted for in `term`, or 0 if it hasn't voted.
     #[prost(uint64, tag = "6")]
     vote: u64,
     #[prost(uint64, tag = "7")]
@@ -59,7 +61,7 @@ struct Head {
     generations: Vec<u32>,
     #[prost(message, repeated, tag = "14")]
     entries: Vec<wire::Entry>,
-    /// The last processes of this member.
+    /// The incarnations of this member's most recent processes.
     #[prost(fixed64, repeated, tag = "15")]
     earlier: Vec<u64>,
     #[prost(fixed64, tag = "17")]
@@ -68,13 +70,14 @@ struct Head {
     old_lease_seconds: u32,
     #[prost(bytes = "vec", tag = "19")]
     clients: Vec<u8>,
-    /// How many processes came before those.
+    /// The number of processes that preceded those listed in `earlier`.
     #[prost(uint64, tag = "20")]
     omitted_count: u64,
 }
 
 impl Stopped {
-    /// Decodes a marker without its hash. The locks stay where they are, because they may be many.
+    /// Decodes a format 1 marker whose hash has been stripped. The snapshot reuses the buffer
+    /// `file`, because the lock table may be large.
     pub(super) fn decode(mut file: Vec<u8>) -> Option<Self> {
         let (head_size, rest) = file.get(size_of_val(&FORMAT)..)?.split_first_chunk()?;
         let (head, table) = rest.split_at_checked(u32::from_be_bytes(*head_size) as usize)?;
@@ -112,7 +115,8 @@ impl Stopped {
     }
 }
 
-/// The other fields identified the directory and its leases.
+/// The fields of a legacy `life-*` file that are still needed. The omitted fields identified the
+/// directory and its leases.
 #[derive(Clone, PartialEq, Message)]
 struct LifeFile {
     #[prost(uint32, tag = "1")]
@@ -121,7 +125,8 @@ struct LifeFile {
     token_floor: u64,
 }
 
-/// The floor for tokens in the life file, if that is whole and of this slot.
+/// Reads the token floor from a legacy `life-*` file. `None` if the file is missing, is damaged or
+/// belongs to another slot.
 pub(super) fn life_file_floor(files: &mut impl Files, slot: u8) -> io::Result<Option<u64>> {
     let mut sector = [0; SECTOR_SIZE_BYTES];
     if files.size(FileId::Life)? < Some(SECTOR_SIZE_BYTES as u64) {

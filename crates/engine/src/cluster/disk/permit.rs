@@ -9,11 +9,11 @@ use super::record::Record;
 use super::recovery::OpenError;
 use crate::cluster::membership::past::{Permit, clock_floor};
 
-/// Replaces what a stopped node's directory has by a permit. Returns the floor for its tokens. No
-/// entry is applied, so this also leaves a table that crashes every node.
+/// Replaces a stopped node's marker with a permit, which abandons its log, and returns the permit's
+/// token floor. No entry is applied, so this works even if replaying the log crashes every node.
 ///
 /// # Errors
-/// If the directory cannot be used, or is not this program's or this slot's to give up.
+/// If the directory cannot be used, was written by a newer version, or belongs to another slot.
 pub fn permit(files: &mut impl Files, slot: u8, unix_milliseconds: u64) -> Result<u64, OpenError> {
     let content = Content::read(files, usize::MAX)?;
     if let Some(other) = content.other_slot(slot) {
@@ -26,7 +26,8 @@ pub fn permit(files: &mut impl Files, slot: u8, unix_milliseconds: u64) -> Resul
     Ok(token_floor)
 }
 
-/// The newest token that can be read, however damaged the files are. 0 if none can.
+/// The highest fencing token that can still be read from the files, even if they are damaged. 0 if
+/// there is none.
 ///
 /// # Errors
 /// If the directory cannot be read, or a newer version has written it.

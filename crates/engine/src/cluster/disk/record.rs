@@ -12,7 +12,8 @@ use prost::Message;
 use ticketing_lock_core::{Instant, Stored};
 use ticketing_raft_log::{Membership, NodeId, SnapshotMeta, Write};
 
-/// Records begin at multiples of this. So no write touches a page that has an earlier record.
+/// Records are aligned to this size, so that no write touches a page that contains an earlier
+/// record.
 pub(super) const BLOCK_SIZE_BYTES: usize = 4_096;
 pub(super) const HEAD_SIZE_BYTES: usize = NUMBERS_SIZE_BYTES + blake3::OUT_LEN;
 const NUMBERS_SIZE_BYTES: usize = 4 + 8 + 8;
@@ -21,36 +22,38 @@ const MAGIC: [u8; 4] = *b"TKL1";
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Record {
     pub(super) write: Write,
-    /// How long the member has run, in all its processes.
+    /// The member's total running time across restarts.
     pub(super) time: Instant,
-    /// The newest token that it has applied.
+    /// The latest fencing token in the member's applied state.
     pub(super) token_last: u64,
-    /// How many processes it had before this one.
+    /// How many processes ran as this member before the one that wrote the record.
     pub(super) restart_count: u64,
     /// The newest version of the cluster protocol that the process knows.
     pub(super) version: u16,
 }
 
-/// The state at which a log file begins.
+/// Describes the snapshot from which a log file starts.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Snapshot {
     pub(super) meta: SnapshotMeta,
     pub(super) form: Stored,
-    /// The member's running time at which it had this state.
+    /// The member's total running time when the snapshot was taken or received.
     pub(super) time: Instant,
 }
 
-/// What the first record of a log file says about the other files.
+/// The extra fields in a log file's first record, which describe its snapshot and the log files'
+/// minimum size.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Base {
     pub(super) snapshot: Snapshot,
     pub(super) size_bytes: u64,
     pub(super) checksum: blake3::Hash,
-    /// No log file is shorter. Only this is known if the marker names no sizes.
+    /// The minimum size of both log files. If the marker records no sizes, this is the only way to
+    /// detect truncation.
     pub(super) log_size_bytes: u64,
 }
 
-/// The beginning of a record, which may be invalid.
+/// The header of a record whose checksum hasn't been verified yet.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Head {
     pub(super) sequence: u64,
@@ -116,7 +119,7 @@ impl Head {
 }
 
 impl Record {
-    /// Replaces the content of `out` by whole blocks.
+    /// Replaces the content of `out` with the encoded record, padded to a whole number of blocks.
     pub(super) fn encode(&self, base: Option<&Base>, sequence: u64, id: &LogId, out: &mut Vec<u8>) {
         let content = Content {
             version: self.version.into(),
@@ -144,7 +147,7 @@ impl Record {
         out.resize(out.len().next_multiple_of(BLOCK_SIZE_BYTES), 0);
     }
 
-    /// Decodes a record that [`is_whole`].
+    /// Decodes a record whose checksum has been verified with [`is_whole`].
     pub(super) fn decode(bytes: &Bytes) -> Option<(Self, Option<Base>)> {
         let content = Content::decode(bytes.slice(HEAD_SIZE_BYTES..)).ok()?;
         let entries = content.entries.into_iter().map(entry_from_wire);
@@ -169,7 +172,8 @@ impl Record {
     }
 }
 
-/// Whether the bytes, of the size that their head names, are a record of this log.
+/// Whether the record's checksum is valid for the log `id`. `record` must have exactly the size
+/// given in its header.
 pub(super) fn is_whole(record: &[u8], id: &LogId) -> bool {
     checksum(record, id) == record[NUMBERS_SIZE_BYTES..HEAD_SIZE_BYTES]
 }
@@ -211,7 +215,8 @@ impl Base {
     }
 }
 
-/// Converts the lists of voters, outgoing voters and learners.
+/// Builds a membership from the raw ids of voters, outgoing voters and learners, in that order.
+/// `None` if it is invalid.
 pub(super) fn membership(lists: [&[u64]; 3], generations: &[u32]) -> Option<Membership> {
     let [voters, outgoing, learners] = lists.map(|list| node_ids(list).ok());
     let generations = generations.try_into().ok()?;

@@ -10,7 +10,8 @@ use std::io;
 use ticketing_lock_core::{Instant, SnapshotFault};
 use ticketing_raft_log::{NodeId, Replay, SavedLog};
 
-/// Why a process cannot start with its state directory. Nothing in it is lost.
+/// Why a process cannot start with its state directory. None of these errors destroys the saved
+/// state.
 #[derive(Debug)]
 pub enum OpenError {
     Io(io::Error),
@@ -18,7 +19,7 @@ pub enum OpenError {
     Memory(FileId),
     /// A newer version of the program has written this file.
     Newer(FileId),
-    /// The directory is that of this slot.
+    /// The directory belongs to the given slot, which isn't the configured one.
     Slot(u8),
 }
 
@@ -41,10 +42,11 @@ impl OpenError {
 
 /// Why a member cannot be restored.
 pub(super) enum Failure {
-    /// What is wrong. The member may have acknowledged more than the files have.
+    /// The files are damaged, for the given reason. They may lack data that the member has
+    /// acknowledged.
     Damage(&'static str),
     Error(OpenError),
-    /// Its own log says that it was replaced.
+    /// The member's own log shows that it was removed from the cluster.
     Removed,
 }
 
@@ -58,18 +60,18 @@ const TRUNCATED: Failure = Failure::Damage("a log file is missing or too short")
 pub(super) const INCONSISTENT: Failure =
     Failure::Damage("the records of its log do not fit together");
 
-/// A member as its files have it.
+/// A member's state, as recovered from its files.
 pub(super) struct Recovered {
     pub(super) log: SavedLog,
     /// The last record, without its entries.
     pub(super) record: Record,
     pub(super) last: Found,
-    /// The number of the first record in its file.
+    /// The sequence number of the first record in the current log file.
     pub(super) first_sequence: u64,
     pub(super) snapshot_size_bytes: u64,
 }
 
-/// What a member is restored with.
+/// The replica to restore a member's locks into, and the limits for doing so.
 pub(super) struct Recovery<'a> {
     pub(super) replica: &'a mut Replica,
     /// The newest version of the cluster protocol that this process knows.
@@ -78,8 +80,8 @@ pub(super) struct Recovery<'a> {
 }
 
 impl Recovery<'_> {
-    /// Reads the snapshot, and applies the committed entries after it. Each entry is applied at the
-    /// running time of its record, so a restart extends no lease. Changes no file.
+    /// Loads the snapshot and replays the committed entries after it, without modifying any file.
+    /// Each entry is applied as of the time in its record, so that a restart doesn't extend leases.
     pub(super) fn run(
         mut self,
         files: &mut impl Files,
@@ -118,7 +120,8 @@ impl Recovery<'_> {
             last = next;
         }
 
-        // A bad last record cannot be told from a torn one, and a power cut tears all nodes.
+        // Only report damage if a valid record follows. An invalid last record looks the same as a
+        // torn write, and one power cut can tear the last record on every node.
         if reader.newest_from(files, last.sequence.saturating_add(1))?.is_some() {
             return Err(Failure::Damage("a record in the middle of its log is damaged"));
         }

@@ -1,5 +1,5 @@
-//! A disk in memory that keeps no more than a real one has to. It loses and tears what was not
-//! synced, keeps its cache over the end of a process, and drops the changes of a failed sync.
+//! An in-memory disk that guarantees no more than a real one. It loses and tears unsynced writes,
+//! keeps its page cache when a process ends, and drops the changes of a failed sync.
 
 use super::files::{FileId, Files, Side};
 use super::marker::{Marker, SECTOR_SIZE_BYTES, Standing};
@@ -37,9 +37,10 @@ impl File {
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Directory {
     files: BTreeMap<FileId, File>,
-    /// What each changed name led to at the last sync of the names.
+    /// For each directory entry that has changed since the last directory sync, the file that it
+    /// referred to at that sync.
     unsynced_names: BTreeMap<FileId, Option<File>>,
-    /// The marker beside which a log file was cut.
+    /// The marker's content at the time when `cut_log` truncated a log file.
     marker_at_cut: Option<Vec<u8>>,
 }
 
@@ -55,17 +56,17 @@ impl Directory {
         self.unsynced_names.remove(&file);
     }
 
-    /// Takes the end from a log file, as an incomplete copy would. `kept` chooses a smaller size.
+    /// Truncates a log file, as an incomplete copy would. `kept` chooses the new size.
     pub(crate) fn cut_log(&mut self, side: Side, kept: impl FnOnce(u64) -> u64) {
         let whole = self.content(FileId::Log(side)).expect("a member has it");
-        // Nothing is lost with space that has never counted.
+        // Start from the size in the marker, because no record lies beyond it.
         let counted = self.marker().map_or(0, |marker| marker.log_sizes[side as usize]);
         let part = whole[..kept(counted) as usize].to_vec();
         self.set(FileId::Log(side), Some(part));
         self.marker_at_cut = self.content(FileId::Marker).map(Vec::from);
     }
 
-    /// Whether the log that the marker names has lost the end of a file.
+    /// Whether a log file has been truncated since the marker last changed.
     pub(crate) fn is_cut(&self) -> bool {
         self.marker_at_cut.as_deref().is_some_and(|at| self.content(FileId::Marker) == Some(at))
     }
@@ -97,17 +98,17 @@ impl Directory {
 pub(crate) struct Faults {
     /// No file can grow.
     pub(crate) is_full: bool,
-    /// The files cannot grow beyond this together.
+    /// The limit on the total size of all files.
     pub(crate) volume_bytes: Option<usize>,
     pub(crate) do_syncs_fail: bool,
     pub(crate) do_reads_fail: bool,
-    /// The process ends after so many further changes.
+    /// Simulates a crash: after this many more changes to the disk, all further ones fail.
     pub(crate) fuse: Option<u32>,
 }
 
 #[derive(Debug, Default)]
 struct State {
-    /// The last one is that to which the path leads.
+    /// Every directory that has been at the path. The last one is there now.
     directories: Vec<Directory>,
     faults: Faults,
 }
@@ -158,7 +159,7 @@ impl SimulatedFiles {
         }
     }
 
-    /// Whether the marker is that of a member, whose files are whole.
+    /// Whether the marker belongs to a member, and its log files haven't been truncated.
     pub(crate) fn has_member(&self) -> bool {
         let directory = self.directory();
         matches!(directory.marker(), Some(Marker { standing: Standing::Member(..), .. }))

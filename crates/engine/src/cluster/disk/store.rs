@@ -1,4 +1,4 @@
-//! Carries out the jobs of a node on its files.
+//! Carries out a node's disk jobs on its files.
 
 use super::files::{FileId, Files, Side};
 use super::job::{Job, Outcome, Step};
@@ -9,15 +9,18 @@ use super::record::{BLOCK_SIZE_BYTES, Base, Record, Snapshot};
 use crate::limits::{LOG_FILE_SIZE_BYTES, LOG_SIZE_PER_STORED_SNAPSHOT, SNAPSHOT_PIECE_SIZE_BYTES};
 use std::io;
 
-/// A file is at most this many times as large as its space, unless its first record is larger.
+/// A file may be at most this many times as large as the space normally reserved for it. Only a log
+/// file's first record may exceed that limit.
 const SIZE_PER_SPACE_MAX: u64 = 2;
 
-/// The sizes that decide when the files change. Tests use small ones.
+/// The sizes that control when and how snapshots are written. Tests use small values.
 #[derive(Clone, Copy, Debug)]
 pub struct Sizes {
-    /// A snapshot is due when a log file has this much, unless the last snapshot was large.
+    /// A snapshot is due when the log file's records reach this size. The threshold is higher after
+    /// a large snapshot.
     pub log_bytes: u64,
-    /// A snapshot is written in parts of this size, and has space in multiples of it.
+    /// Snapshots are written in pieces of this size, and their disk space is reserved in multiples
+    /// of it.
     pub piece_bytes: usize,
 }
 
@@ -29,47 +32,51 @@ impl Sizes {
         self.log_bytes.max(snapshot_bytes.saturating_mul(LOG_SIZE_PER_STORED_SNAPSHOT))
     }
 
-    /// A quarter more, for the records that come while the next snapshot is written.
+    /// The space to reserve for a log file: a quarter more than the size at which a snapshot is
+    /// due, for the records that arrive while that snapshot is being written.
     fn log_space_bytes(self, snapshot_bytes: u64) -> u64 {
         self.log_due_bytes(snapshot_bytes) / 4 * 5
     }
 
-    /// Half of that quarter is for the wait until the snapshot can begin.
+    /// The log size at which a snapshot can't be postponed any longer. Half of the log file's extra
+    /// space has been used by then.
     fn log_overdue_bytes(self, snapshot_bytes: u64) -> u64 {
         self.log_due_bytes(snapshot_bytes) / 8 * 9
     }
 
-    /// The marker, and both pairs of a log file and a snapshot file.
+    /// The disk space needed for the marker, both log files and both snapshot files.
     fn directory_bytes(self, snapshot_bytes: u64) -> u64 {
         let pair = self.log_space_bytes(snapshot_bytes) + self.snapshot_space_bytes(snapshot_bytes);
         BLOCK_SIZE_BYTES as u64 + 2 * pair
     }
 
-    /// Half as much again, for a table that grows.
+    /// The space to reserve for a snapshot file: 1.5 times the snapshot's size, so that the table
+    /// can grow.
     const fn snapshot_space_bytes(self, snapshot_bytes: u64) -> u64 {
         (snapshot_bytes / 2 * 3 + 1).next_multiple_of(self.piece_bytes as u64)
     }
 }
 
-/// The files of a node. It belongs to the one thread that writes them.
+/// Runs disk jobs on a node's files. It is owned by the one thread that writes them.
 #[derive(Debug)]
 pub struct Store<F> {
     pub(super) files: F,
     slot: u8,
     sizes: Sizes,
-    /// What this directory says, or would say if it were moved.
+    /// A copy of the marker, whose token floor is raised with each appended record. It is used to
+    /// write a new marker if the directory is moved.
     marker: Option<Marker>,
-    /// `None` unless the marker is that of a member.
+    /// The log's writer. `None` unless the marker says that the node is a member.
     log: Option<Writer>,
     next_log_id: LogId,
     snapshot_size_bytes: u64,
     has_failed: bool,
-    /// The lowest token floor that the marker of a present or former member gets.
+    /// The minimum token floor to write into the marker of a current or retired member.
     pub(super) token_floor_min: u64,
 }
 
 impl<F: Files> Store<F> {
-    /// `log_id` is secret and new.
+    /// Creates a store without a log. `log_id` must be secret and must not have been used before.
     pub(super) const fn new(files: F, slot: u8, sizes: Sizes, log_id: LogId) -> Self {
         Self {
             files,
@@ -84,17 +91,17 @@ impl<F: Files> Store<F> {
         }
     }
 
-    /// For what its owner keeps beside the log.
+    /// Gives access to the files, so that the caller can keep its own state next to the log.
     pub const fn files_mut(&mut self) -> &mut F {
         &mut self.files
     }
 
-    /// Ends the writing.
+    /// Consumes the store and returns its files.
     pub fn into_files(self) -> F {
         self.files
     }
 
-    /// Does a job and waits for the disk.
+    /// Runs a job, blocking until its writes are synced.
     ///
     /// # Errors
     /// Returns the error of the file system.
@@ -104,7 +111,8 @@ impl<F: Files> Store<F> {
         outcome.map_err(|error| self.with_needed_space(&job.0, error))
     }
 
-    /// Adds to the error of a full disk how much the files take with the next snapshot.
+    /// If `error` means that the disk is full, adds to its message how much space the node's files
+    /// need.
     fn with_needed_space(&self, step: &Step, error: io::Error) -> io::Error {
         if !matches!(error.kind(), io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded) {
             return error;
@@ -156,7 +164,8 @@ impl<F: Files> Store<F> {
         }
 
         let due_bytes = self.sizes.log_due_bytes(self.snapshot_size_bytes);
-        // A first record may be that large by itself, with entries that no snapshot can take yet.
+        // Never ask for a snapshot straight after a switch. The first record alone may exceed the
+        // threshold, with unapplied entries that no snapshot can include yet.
         let log = if matches!(step, Step::Switch { .. }) { None } else { self.log.as_ref() };
         let size_bytes = log.map_or(0, Writer::size_bytes);
         Ok(Outcome::Done {
@@ -166,7 +175,8 @@ impl<F: Files> Store<F> {
         })
     }
 
-    /// Whether a start would find the log.
+    /// Whether the files are still in place and not truncated, so that a restart would find the
+    /// log.
     fn is_intact(&mut self) -> io::Result<bool> {
         if !self.files.is_in_place()? {
             return Ok(false);
@@ -179,8 +189,9 @@ impl<F: Files> Store<F> {
             && !log.space.is_truncated(&mut self.files)?)
     }
 
-    /// Leaves files to which the path no longer leads. Syncs of them still succeed, and they would
-    /// be an outdated copy of the member. They are retired only when the new place can be written.
+    /// Switches to the directory that is now at the configured path. Syncs of the old files would
+    /// still succeed, and those files would become an outdated copy of the member. So they are
+    /// marked as retired, but only once the new directory has been written successfully.
     fn reopen_directory(&mut self) -> io::Result<()> {
         let mut files = self.files.open_again()?;
         if let Some(mut marker) = self.marker {
@@ -194,8 +205,8 @@ impl<F: Files> Store<F> {
         Ok(())
     }
 
-    /// The marker with at least the lowest floor. Permits and promises keep their own floor,
-    /// because the next epoch begins there.
+    /// Raises the marker's token floor to at least `token_floor_min`. Permits and promises keep
+    /// their floor, because the next epoch's tokens are derived from it.
     pub(super) fn raise_floor(&self, mut marker: Marker) -> Marker {
         if matches!(marker.standing, Standing::Member(..) | Standing::Retired) {
             marker.token_floor = marker.token_floor.max(self.token_floor_min);
@@ -203,7 +214,7 @@ impl<F: Files> Store<F> {
         marker
     }
 
-    /// Writes the marker, and continues the log that it names.
+    /// Writes the marker, and makes `log` the current log. The marker must refer to that log.
     pub(super) fn write_marker(&mut self, marker: Marker, log: Option<Writer>) -> io::Result<()> {
         marker.write(&mut self.files)?;
         self.marker = Some(marker);
@@ -213,11 +224,11 @@ impl<F: Files> Store<F> {
         Ok(())
     }
 
-    /// Notes the size of the log's snapshot, and reserves space for the next ones.
+    /// Records the size of the current snapshot, and reserves space for future snapshots.
     pub(super) fn set_snapshot_size(&mut self, size_bytes: u64) {
         self.snapshot_size_bytes = size_bytes;
         for file in Side::BOTH.map(FileId::Snapshot) {
-            // Without this space, only a later snapshot may fail.
+            // Ignore a full disk here. At worst, a later snapshot will fail.
             let _ = self.files.reserve(file, self.sizes.snapshot_space_bytes(size_bytes));
         }
     }
@@ -228,7 +239,7 @@ impl<F: Files> Store<F> {
         self.files.sync(file)
     }
 
-    /// Returns whether there was space for the record.
+    /// Appends a record to the log. Returns `false` if there was no space for it.
     pub(super) fn append(&mut self, record: &Record) -> io::Result<bool> {
         let log = self.log.as_mut().expect("records follow a snapshot");
         let size_bytes_max =
@@ -240,7 +251,7 @@ impl<F: Files> Store<F> {
         Ok(fits)
     }
 
-    /// Writes a new log. It counts once the marker that is returned is written too.
+    /// Writes a new log, which becomes valid once the caller has written the returned marker.
     pub(super) fn create_log(
         &mut self,
         record: &Record,
@@ -269,7 +280,8 @@ impl<F: Files> Store<F> {
         Ok((log.space.marker(), log))
     }
 
-    /// Returns whether there was space for the record. Otherwise the present file stays in use.
+    /// Switches to the spare log file, with `record` as its first record. Returns `false` if there
+    /// was no space for the record, in which case the current file stays in use.
     fn switch(
         &mut self,
         log: &mut Writer,
@@ -289,7 +301,7 @@ impl<F: Files> Store<F> {
             self.files.truncate(FileId::Snapshot(side), snapshot_space)?;
         }
         log.space.grow(&mut self.files, side, log_space)?;
-        // The snapshot's file may be new, also beside an old log.
+        // The snapshot file may have just been created, even if the log isn't new.
         self.files.sync_directory()?;
 
         let base = Base {
@@ -305,8 +317,8 @@ impl<F: Files> Store<F> {
         Ok(fits)
     }
 
-    /// Whether a file has to be cut to this size, so that a table that has shrunk leaves no large
-    /// files.
+    /// Whether a file is so much larger than `size_bytes` that it should be truncated. This frees
+    /// disk space after the table has shrunk.
     fn is_too_large(&mut self, file: FileId, size_bytes: u64) -> io::Result<bool> {
         Ok(self.files.size(file)? > Some(SIZE_PER_SPACE_MAX * size_bytes))
     }

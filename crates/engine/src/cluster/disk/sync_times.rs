@@ -1,4 +1,4 @@
-//! How long the latest records of the log have taken. One slow sync changes none of the answers.
+//! Estimates disk latency from the latest log syncs, ignoring a single slow outlier.
 
 use crate::limits::RECENT_SYNC_AGE_MAX;
 use std::time::Duration;
@@ -6,7 +6,7 @@ use ticketing_lock_core::Instant;
 
 const SYNC_COUNT: usize = 4;
 
-/// The length and the end of each sync, newest first.
+/// The duration and end time of each recent sync, newest first.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct SyncTimes([Option<(Duration, Instant)>; SYNC_COUNT]);
 
@@ -16,12 +16,13 @@ impl SyncTimes {
         self.0[0] = Some((time, now));
     }
 
-    /// Zero until it is known.
+    /// The duration of the fastest recent sync, or zero before the first sync.
     pub(crate) fn shortest(&self) -> Duration {
         self.0.iter().flatten().map(|(time, _)| *time).min().unwrap_or_default()
     }
 
-    /// What every sync takes at present. Zero for a disk that has too little work to tell.
+    /// A lower bound on the current sync time. Zero if there have been too few recent syncs to
+    /// tell.
     pub(crate) fn at_least(&self, now: Instant) -> Duration {
         match self.0 {
             [.., Some((_, end))] if end.until(now) < RECENT_SYNC_AGE_MAX => self.shortest(),
@@ -29,7 +30,7 @@ impl SyncTimes {
         }
     }
 
-    /// What the next sync may well take: the second longest time.
+    /// A cautious estimate for the next sync: the second longest of the recent durations.
     pub(crate) fn expected(&self) -> Duration {
         let mut times = self.0.map(|sync| sync.map(|(time, _)| time));
         times.sort_unstable();

@@ -12,13 +12,13 @@ use ticketing_lock_core::limits::SET_KEY_COUNT_MAX;
 use ticketing_lock_core::{Command, Owner, SessionId, TableLimits};
 
 const VERSION: u8 = 1;
-/// Keys are copied in pieces of this size, which needs no call of the C library.
+/// Keys are copied in pieces of this fixed size, which avoids a call to `memcpy`.
 const KEY_PIECE_SIZE_BYTES: usize = 16;
-/// A renewal with a key of one byte.
+/// The encoded size of the smallest renewal, whose key has one byte.
 const RENEWAL_SIZE_BYTES_MIN: usize = 28;
 
-// The count of a long hold's renewals wraps. It must not come round between the end of its lease
-// and the operation that says so. The third batch stands for what each may have beyond its size.
+// A long hold's 16-bit renewal count must not wrap all the way round between its timer firing and
+// its expiry being applied. The extra batch allows for batches that exceed their nominal size.
 const _: () = {
     let undecided_bytes = PENDING_SIZE_BYTES_MAX + (BATCHES_IN_FLIGHT_MAX + 1) * BATCH_SIZE_BYTES;
     assert!(undecided_bytes / RENEWAL_SIZE_BYTES_MIN <= 1 << u16::BITS);
@@ -28,7 +28,7 @@ mod kind {
     pub(crate) const ACQUIRE: u8 = 1;
     pub(crate) const CLEAR_WAITERS: u8 = 2;
     pub(crate) const CLOSE_SESSION: u8 = 3;
-    /// Not written any more.
+    /// A checksum from an older leader. It is still decoded, but no longer written.
     pub(crate) const COMPARE: u8 = 4;
     pub(crate) const CONFIGURE: u8 = 5;
     pub(crate) const EXPIRE: u8 = 6;
@@ -37,12 +37,12 @@ mod kind {
     pub(crate) const RELEASE: u8 = 9;
     pub(crate) const TIME_OUT: u8 = 10;
     pub(crate) const USE_VERSION: u8 = 11;
-    /// Since version 2, as is the next one.
+    /// This kind and `WITHDRAW` were added in protocol version 2.
     pub(crate) const RECLAIM_REQUEST: u8 = 12;
     pub(crate) const WITHDRAW: u8 = 13;
-    /// Since version 4.
+    /// Added in protocol version 4.
     pub(crate) const CLIENT: u8 = 14;
-    /// Since version 5, as are the next ones.
+    /// This kind and the following ones were added in protocol version 5.
     pub(crate) const ACQUIRE_SINCE: u8 = 15;
     pub(crate) const RENEW: u8 = 16;
     pub(crate) const EXPIRE_HOLD: u8 = 17;
@@ -62,7 +62,7 @@ impl Default for Batch {
 }
 
 impl Batch {
-    /// Begins an entry in this empty memory.
+    /// Starts an entry in the buffer `bytes`, which must be empty.
     pub(crate) fn within(mut bytes: BytesMut) -> Self {
         bytes.extend_from_slice(&[VERSION]);
         Self { bytes }
@@ -72,7 +72,8 @@ impl Batch {
         self.bytes.len() == size_of_val(&VERSION)
     }
 
-    /// For moving the entry to other memory, or taking it out.
+    /// The underlying buffer, so that the caller can move the entry to another buffer or take it
+    /// out.
     pub(crate) const fn memory_mut(&mut self) -> &mut BytesMut {
         &mut self.bytes
     }
@@ -85,7 +86,7 @@ impl Batch {
         &self.bytes
     }
 
-    /// Appends a command in a form that replicas of this version of the protocol know.
+    /// Appends a command, encoded so that replicas of protocol `version` can read it.
     #[cfg_attr(not(debug_assertions), inline(always))]
     pub(crate) fn push(&mut self, command: Command<'_>, version: u16) {
         match command {
@@ -152,7 +153,7 @@ impl Batch {
         }
     }
 
-    /// Appends the agreement on a version of the protocol.
+    /// Appends an operation that switches the cluster to protocol `version`.
     pub(crate) fn push_version(&mut self, version: u16) {
         self.array([kind::USE_VERSION]);
         self.bytes.extend_from_slice(&version.to_be_bytes());
@@ -164,7 +165,8 @@ impl Batch {
         client.encode(&mut self.bytes);
     }
 
-    /// A function of its own, in which the compiler stores all bytes before the first key directly.
+    /// Appends an acquire, release or renewal. This is a separate function so that the compiler
+    /// stores the bytes before the first key directly.
     #[inline(never)]
     fn request<const SIZE: usize>(
         &mut self,
@@ -210,7 +212,7 @@ impl Batch {
         }
     }
 
-    /// Copies whole pieces, the last of which may overlap the one before.
+    /// Appends a key in fixed-size pieces, the last of which may overlap the one before.
     #[cfg_attr(not(debug_assertions), inline(always))]
     fn key(&mut self, key: &[u8]) {
         let Some(last) = key.last_chunk::<KEY_PIECE_SIZE_BYTES>() else {
@@ -232,10 +234,10 @@ fn owner_bytes(Owner { session, request_id }: Owner) -> [u8; size_of::<u128>()] 
 /// One operation, borrowed from its entry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Operation<'a> {
-    /// The session with this index is now that of this client.
+    /// Records the address of the client that now uses a session.
     Client(Client),
     Command(Command<'a>),
-    /// A checksum of a leader of an earlier version. It has no effect.
+    /// A checksum written by a leader of an earlier version. It has no effect.
     Compare,
     /// All members know this version of the protocol.
     UseVersion(u16),
@@ -248,7 +250,7 @@ pub(crate) struct Operations<'a> {
 }
 
 impl<'a> Operations<'a> {
-    /// An entry of an unknown version has no operations.
+    /// Starts decoding `entry`. An entry of an unknown version yields no operations.
     pub(crate) fn new(entry: &'a [u8]) -> Self {
         let rest = match entry.split_first() {
             Some((&VERSION, rest)) => rest,

@@ -13,20 +13,23 @@ pub(crate) const VERSION_FIRST: u16 = 1;
 /// From this version on, acquires can be withdrawn, the log has the addresses of clients, and state
 /// directories record leases. Versions 2 and 3 were never released, and count as the first.
 pub(crate) const VERSION_WITHDRAWALS: u16 = 4;
-/// From this version on, every state directory has a log, and each term lifts tokens to the clock.
+/// From this version on, every state directory has a log, and each new leader raises the token
+/// floor to its clock.
 pub(crate) const VERSION_DURABLE: u16 = 5;
-/// From this version on, an acquire has a since. Until then notes have no effect.
+/// From this version on, an acquire carries its enqueue time (`since`). In earlier versions, queue
+/// position hints have no effect.
 pub(crate) const VERSION_SINCE: u16 = 5;
 /// From this version on, leases can be renewed.
 pub(crate) const VERSION_LONG_HOLDS: u16 = 5;
 
-/// What this node knows about the versions of others.
+/// Tracks the protocol versions of this node's peers.
 #[derive(Debug)]
 pub(crate) struct Versions {
     own: u16,
     /// The process at the other end of the link to each slot.
     linked: Vec<Option<PeerProcess>>,
-    /// The version of each node that sent a message. No older version resumes a member.
+    /// The version of each member that has sent a message. It can't go down, because an older
+    /// version never resumes a member.
     nodes: BTreeMap<NodeId, u16>,
 }
 
@@ -43,12 +46,13 @@ impl Versions {
             process.map(|process| PeerProcess { version: released(process.version), ..process });
     }
 
-    /// Whether the process at a slot's address sends no reports, so that only its leader hears it.
+    /// Whether the process linked at `slot` runs protocol version 1. Such a process sends no
+    /// reports, so as a follower it is only heard by its leader.
     pub(crate) fn is_quiet(&self, slot: u8) -> bool {
         self.linked[usize::from(slot)].is_some_and(|process| process.version == VERSION_FIRST)
     }
 
-    /// Whether a process is linked and knows the durable log.
+    /// Whether this node has a link to the process, and its version supports the durable log.
     pub(crate) fn is_durable(&self, slot: u8, incarnation: u64) -> bool {
         self.of_process(slot, incarnation) >= Some(VERSION_DURABLE)
     }
@@ -59,7 +63,7 @@ impl Versions {
         process.filter(|process| process.incarnation == incarnation).map(|process| process.version)
     }
 
-    /// Notes that a process sent a message as this node.
+    /// Records the version of a linked process that has sent a message as the member `node`.
     pub(crate) fn note(&mut self, slot: u8, incarnation: u64, node: NodeId) {
         if let Some(version) = self.of_process(slot, incarnation) {
             self.nodes.insert(node, version);

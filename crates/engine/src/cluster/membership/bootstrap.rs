@@ -1,5 +1,5 @@
 //! How a process becomes a member: all nodes bootstrap the cluster together, once; later processes
-//! join it. Cluster protocol, "Life of a node".
+//! join it. Cluster protocol, "Membership".
 //!
 //! Bootstrapping takes two phases, coordinated by the process in slot 0. It asks all others to
 //! promise a round, and commits the round once all have promised. A process keeps only its latest
@@ -7,17 +7,17 @@
 //! round becomes the group id, which every message of the cluster carries.
 //!
 //! A process that promised a round may have missed its commit. The others may then have formed a
-//! cluster and lost its state. So the process refuses a round of another coordinator in which a
-//! majority of the slots has other processes than in the first round that it promised.
+//! cluster and lost its state. So the process refuses a round from another coordinator if a
+//! majority of the processes have been replaced since the first round that it promised.
 //!
-//! A state directory has each promise before it is sent, and the membership before any further
-//! message. So a process that is started with a promise has never acted as a member, and bootstraps
-//! the promised round if a member reports that group.
+//! A node with a state directory records each promise before sending it, and records its membership
+//! before sending any further message. So a process that finds a promise at startup has never acted
+//! as a member, and completes the promised round if a member reports that group.
 //!
-//! The same rounds bootstrap a further epoch of the identity, if a majority of the directories has
-//! a permit. The permits show which tokens may have been granted, and the new epoch grants nothing
-//! until every lease of the last one is over. The first epoch waits in the same way for the leases
-//! that another server or cluster has left in a directory.
+//! The same protocol bootstraps a later epoch, if a majority of the directories have a permit. The
+//! permits show which tokens may have been granted, and the new epoch grants nothing until every
+//! lease of the previous epoch has expired. The first epoch waits in the same way for leases that
+//! another server or cluster has left in a directory.
 
 mod reasons;
 
@@ -36,7 +36,8 @@ use ticketing_raft_log::NodeId;
 const COORDINATOR_SLOT: u8 = 0;
 /// The generation of every slot's first process.
 const FIRST_GENERATION: u32 = 1;
-/// The rounds of a coordinator differ by multiples of this, also across its restarts.
+/// A coordinator's round numbers differ by multiples of this, so the remainder identifies the
+/// coordinator. With a state directory, that also holds across its restarts.
 const ROUND_STEP: u64 = 1 << 32;
 
 /// What the caller has to do.
@@ -81,7 +82,8 @@ enum Phase {
     Removed,
 }
 
-/// The processes, by slot, that bootstrap a cluster together, and how it begins.
+/// The processes that bootstrap a cluster together, indexed by slot, and the starting parameters of
+/// their epoch.
 #[derive(Clone, Debug)]
 #[cfg_attr(test, derive(Hash))]
 struct Founders {
@@ -105,7 +107,7 @@ struct Round {
     until: Instant,
 }
 
-/// The bootstrap and membership of this process.
+/// The state machine through which this process bootstraps or joins a cluster.
 #[derive(Debug)]
 #[cfg_attr(test, derive(Clone, Hash))]
 pub(crate) struct Bootstrap {
@@ -114,11 +116,13 @@ pub(crate) struct Bootstrap {
     phase: Phase,
     peers: Vec<Option<Peer>>,
     round: Option<Round>,
-    /// When the round that was promised last can no longer complete.
+    /// When the most recently promised round times out.
     promised_until: Instant,
-    /// The first promised round that may have been committed, and its processes by slot.
+    /// The number of the first promised round that may have been committed, and the incarnation of
+    /// each slot's process in that round.
     first_round: Option<(u64, Vec<u64>)>,
-    /// Whether a majority of them has been replaced.
+    /// Whether a majority of the processes in `first_round` have since been replaced. They may have
+    /// formed a cluster without this process.
     may_have_missed_bootstrap: bool,
     next_status: Instant,
     next_join: Instant,
@@ -140,7 +144,7 @@ impl Bootstrap {
         }
     }
 
-    /// Notes that this process resumes the member of its state directory.
+    /// Makes this process the member that it has restored from its state directory.
     pub(crate) fn resume(&mut self, group: u64, node: NodeId) {
         self.become_member(group, node, None);
     }
@@ -153,7 +157,7 @@ impl Bootstrap {
         }
     }
 
-    /// The trusted process of a slot.
+    /// The incarnation of the process that this node trusts for `slot`.
     pub(crate) fn incarnation_of(&self, slot: u8) -> Option<u64> {
         self.peers.get(usize::from(slot)).copied().flatten().map(|peer| peer.incarnation)
     }
@@ -191,7 +195,8 @@ impl Bootstrap {
         }
     }
 
-    /// Notes that the link to a slot leads to this process, or is closed.
+    /// Records which process this node's link to `slot` reaches. `None` means that the link is
+    /// closed.
     pub(crate) fn set_link(&mut self, slot: u8, incarnation: Option<u64>) {
         let peer = &mut self.peers[usize::from(slot)];
         if let Some(peer) = peer {
@@ -204,7 +209,7 @@ impl Bootstrap {
         }
     }
 
-    /// Notes a process that claims a slot. Returns whether it is the slot's trusted process.
+    /// Records that a process claims `slot`. Returns whether it is the slot's trusted process.
     pub(crate) fn observe(&mut self, slot: u8, incarnation: u64) -> bool {
         let peer = &mut self.peers[usize::from(slot)];
         if peer.is_none_or(|peer| peer.incarnation != incarnation && !peer.is_linked) {
@@ -222,7 +227,8 @@ impl Bootstrap {
         }
     }
 
-    /// Handles any message but those of Raft.
+    /// Handles a bootstrap or membership message from a peer. Join requests, restart announcements,
+    /// reports and Raft messages are left to the caller.
     pub(crate) fn receive(
         &mut self,
         slot: u8,
@@ -271,9 +277,9 @@ impl Bootstrap {
         }
     }
 
-    /// Two leaders in a row may both admit this process. The later id counts: the cluster sends
-    /// nothing to the earlier one any more. Only a learner may change its id, because a voter would
-    /// forget the votes that it gave under the old one.
+    /// Whether to accept an admission as `node`. Two successive leaders may both admit this
+    /// process. The later id wins, because the cluster no longer sends to the earlier one. Only a
+    /// learner may change its id: a voter would forget the votes that it cast under the old id.
     fn accepts_admission(&self, group: u64, node: NodeId, is_learner: bool) -> bool {
         let is_due = match self.phase {
             Phase::Fresh => true,
@@ -297,8 +303,9 @@ impl Bootstrap {
         peer.status = Some((status, now));
         let incarnation = peer.incarnation;
 
-        // The founders repeat the commit only to the processes that it names, and only until they
-        // are restarted.
+        // If the peer is a member of the round that we promised, that round was committed. Don't
+        // wait for the commit message: founders only resend it to the processes that it lists, and
+        // only until they restart.
         if let (Phase::Fresh, PeerStatus::Member { group, .. }) = (&self.phase, status)
             && let Some(Promise { round, beginning }) = self.past.promise
             && round == group
@@ -361,10 +368,12 @@ impl Bootstrap {
             && self.is_linked(slot)
             && matches!(self.phase, Phase::Fresh)
             && self.names_this_process(incarnations)
-            // A coordinator of release 0.1.1 or earlier does not know of foreign leases.
+            // The round must wait out any foreign leases in our directory. Coordinators up to
+            // release 0.1.1 don't know about them.
             && (!is_first || beginning.foreign_lease_seconds >= self.foreign_lease_seconds(now))
             && if is_first { self.may_bootstrap(now) } else { now >= self.past.next_epoch_from };
-        // The next epoch waits for all that may have happened in the meantime.
+        // A missed bootstrap only matters for the first epoch. A later epoch waits for all old
+        // leases anyway.
         if !may_promise || is_first && self.may_have_missed(round, incarnations) {
             return;
         }
@@ -443,7 +452,8 @@ impl Bootstrap {
         if !matches!(self.phase, Phase::Fresh) || !is_named {
             return;
         }
-        // A founder repeats the commit. It has to wait while the promised round may complete.
+        // Accept a commit for the promised round at once. A commit that a founder resends for
+        // another round is only accepted once the promised round has timed out.
         let may_commit = self.past.promise.is_some_and(|promise| promise.round == round)
             || slot != COORDINATOR_SLOT && now >= self.promised_until;
         if may_commit && self.may_take_part(round, founders.beginning, now) {
@@ -451,9 +461,10 @@ impl Bootstrap {
         }
     }
 
-    /// A process without a permit takes part in a further epoch only after a majority has begun it.
-    /// The real directory of its slot may come back, and must not find a majority that knows
-    /// nothing of this epoch. The other founders repeat the commit until then.
+    /// Whether this process may become a founder of the committed `round` now. Without a permit, it
+    /// enters a later epoch only after a majority has done so: its slot's real directory may come
+    /// back, and must not find a majority that is unaware of this epoch. Until then, the other
+    /// founders keep resending the commit.
     fn may_take_part(&self, round: u64, beginning: Beginning, now: Instant) -> bool {
         let statuses = self.others().filter_map(|slot| self.status(slot, now));
         let members = statuses
@@ -488,7 +499,8 @@ impl Bootstrap {
         Some(leader.filter(is_other).unwrap_or(slot))
     }
 
-    /// A directory that has only a promise shows that its slot began in time.
+    /// Whether this process may bootstrap the first epoch. A promise in the state directory allows
+    /// that even after the bootstrap window, because it shows that the slot started in time.
     fn may_bootstrap(&self, now: Instant) -> bool {
         let has_begun = self.settings.has_directory && self.past.promise.is_some();
         (now < self.settings.bootstrap_until || has_begun)
@@ -496,7 +508,8 @@ impl Bootstrap {
             && !self.may_have_missed_bootstrap
     }
 
-    /// The permit of this process, as the others are told it. It knows nothing about leases.
+    /// This process's unexpired permit, in the form sent to peers. The lease fields stay empty,
+    /// because a permit records no leases.
     fn permit_record(&self, now: Instant) -> Option<LifeRecord> {
         let unix_milliseconds = self.settings.unix_milliseconds(now);
         let permit =
@@ -529,7 +542,7 @@ impl Bootstrap {
         }
     }
 
-    /// How the cluster can begin, if this process and all others are ready for it.
+    /// The starting parameters of the epoch to bootstrap, or `None` unless all processes are ready.
     fn beginning(&self, now: Instant) -> Option<Beginning> {
         let others = self.others().map(|slot| self.fresh_status(slot, now));
         let all: Vec<_> = [Some(self.own_status(now))].into_iter().chain(others).collect();
@@ -539,7 +552,8 @@ impl Bootstrap {
         if all.iter().all(|status| status.may_bootstrap) {
             let mut needs = all.iter().map(|status| status.foreign_lease_seconds);
             let foreign_lease_seconds = needs.clone().flatten().max().unwrap_or(0);
-            // If a process would not wait as the leader, the bootstrap itself has to.
+            // An older release would ignore foreign leases if it became the leader. If one takes
+            // part, delay the bootstrap itself until those leases have expired.
             let may_begin = foreign_lease_seconds == 0 || needs.all(|need| need.is_some());
             let first = Beginning { token_floor: clock_floor, ..Beginning::default() };
             return may_begin.then_some(Beginning { foreign_lease_seconds, ..first });

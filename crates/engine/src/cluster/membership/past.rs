@@ -4,7 +4,8 @@ use crate::limits::{PERMIT_TIME, TOKENS_PER_MILLISECOND};
 use crate::peer::message::Beginning;
 use ticketing_lock_core::Instant;
 
-/// When a process whose directory has the locks of another slot may take part in a further epoch.
+/// A time that never comes. It keeps a process out of any new epoch while its directory holds
+/// another slot's locks.
 pub(crate) const NEVER: Instant = Instant::from_nanos(u64::MAX);
 
 /// The identity of this process and its permission to bootstrap.
@@ -33,8 +34,8 @@ impl BootstrapSettings {
     }
 }
 
-/// The wall clock as a token. A clock beyond the year 2248 counts for nothing, because it would use
-/// up the tokens.
+/// Converts a Unix time into a token floor. Returns 0 for a time beyond the year 2248, which would
+/// use up the range of tokens.
 pub(crate) const fn clock_floor(unix_milliseconds: u64) -> u64 {
     let floor = unix_milliseconds.saturating_mul(TOKENS_PER_MILLISECOND);
     if floor > i64::MAX as u64 { 0 } else { floor }
@@ -44,23 +45,24 @@ pub(crate) const fn clock_floor(unix_milliseconds: u64) -> u64 {
 #[derive(Clone, Copy, Debug, Default)]
 #[cfg_attr(test, derive(Hash))]
 pub(crate) struct Past {
-    /// Whether the slot has been a member. Then it never bootstraps the first epoch.
+    /// Whether the slot has been a member. If so, it must never bootstrap the first epoch.
     pub(crate) was_member: bool,
     pub(crate) permit: Option<Permit>,
-    /// From when on this process may take part in a further epoch.
+    /// The earliest time at which this process may help to bootstrap a later epoch.
     pub(crate) next_epoch_from: Instant,
-    /// The round that the slot has promised last.
+    /// The slot's most recent promise to take part in a bootstrap round.
     pub(crate) promise: Option<Promise>,
-    /// When the leases end that another server or cluster has left in the directory.
+    /// The expiry time of the leases that another server or cluster has left in the directory.
     pub(crate) foreign_leases_until: Instant,
 }
 
 /// The permission to count towards the majority that bootstraps a further epoch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct Permit {
-    /// Every token granted is at most [`crate::limits::LIFE_TOKEN_COUNT_MAX`] above it. Not 0.
+    /// No granted token is more than [`crate::limits::LIFE_TOKEN_COUNT_MAX`] above this floor.
+    /// Never 0.
     pub(crate) token_floor: u64,
-    /// Unix time.
+    /// When the permit expires, as a Unix time.
     pub(crate) until_milliseconds: u64,
 }
 

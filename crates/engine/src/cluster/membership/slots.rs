@@ -1,4 +1,4 @@
-//! Slots in messages for the operator.
+//! Formats lists of slots in messages for the operator.
 
 use std::fmt;
 

@@ -1,7 +1,7 @@
 //! Writes the state directory on a thread of its own, so that the engine never waits for the disk.
 //!
-//! The thread exists from the start. Later the system may refuse a new one, and a running server
-//! must not end because of that.
+//! The thread is spawned at startup, because the OS may refuse to create one later, and that must
+//! not bring down a running server.
 
 use crate::limits::{
     DISK_RETRY_PAUSE, DISK_SPACE_PAUSE, DISK_SPACE_STEP_SIZE_BYTES, DISK_TIME_MAX,
@@ -23,7 +23,8 @@ pub(crate) const NO_ANSWER: &str = "the disk does not answer";
 
 type Job = Box<dyn FnOnce(&StateDir) + Send>;
 
-/// The thread that writes the state directory. It ends with the last clone.
+/// A handle to the thread that writes the state directory. The thread exits when the last clone is
+/// dropped.
 #[derive(Clone, Debug)]
 pub(crate) struct Disk {
     jobs: Sender<Job>,
@@ -31,7 +32,8 @@ pub(crate) struct Disk {
 }
 
 impl Disk {
-    /// Starts the thread. `first` are the limits to record before anything is granted.
+    /// Starts the thread. `first` holds the lease and token limits that must be persisted before
+    /// the first grant.
     pub(crate) fn start(state: StateDir, first: Persisted) -> Result<Self, StateError> {
         let (jobs, queue) = channel::<Job>();
         let run = move || queue.into_iter().for_each(|job| job(&state));
@@ -39,8 +41,9 @@ impl Disk {
         Ok(Self { jobs, first })
     }
 
-    /// Records the first limits, then new ones whenever the engine needs them. Records them again
-    /// if the files were removed. Returns if another server has the directory.
+    /// Persists the initial lease and token limits, and then new limits whenever the engine needs
+    /// them. Rewrites them if the files are removed. Only returns if another server has taken over
+    /// the directory.
     pub(crate) async fn persist_wanted(&self, shared: &Shared) {
         let mut is_failing = false;
         let mut first = Some(self.first);
@@ -75,13 +78,14 @@ impl Disk {
         }
     }
 
-    /// Keeps space for the locks that are held, so that a server can be restarted on a full disk.
+    /// Periodically reserves disk space for the held locks, so that the server can save them and
+    /// restart even on a full disk.
     pub(crate) async fn keep_space(self, shared: Arc<Shared>) {
         let mut kept = 0;
         loop {
             time::sleep(DISK_SPACE_PAUSE).await;
             let needed = shared.read_locks(|table, _, _| table.saved_size_max()) as u64;
-            // More for the locks that are granted until the next check.
+            // Add headroom for the locks that will be granted before the next check.
             let wanted = (needed + needed / 2).next_multiple_of(DISK_SPACE_STEP_SIZE_BYTES);
             let result = if wanted <= kept && !self.run(StateDir::has_lost_space).await {
                 Ok(kept)
@@ -107,7 +111,8 @@ impl Disk {
         }
     }
 
-    /// Records the locks of a stopped server for the next one.
+    /// Saves a stopped server's locks for the next start, and stops waiting for the disk at
+    /// `until`.
     pub(crate) async fn record_stop(&self, stopped: FinalState, until: Instant) {
         let locks = stopped.table.grant_count();
         let written = self.run(move |state| state.write_stopped(&stopped));
@@ -146,7 +151,8 @@ pub(crate) async fn in_time<T>(
     }
 }
 
-/// Lets the engine refuse what needs the disk. Logs only the first failure in a row.
+/// Tells the engine to refuse requests that need a disk write. Only the first of consecutive
+/// failures is logged.
 pub(crate) fn fail(shared: &Shared, is_failing: &mut bool, reason: &str) {
     shared.set_durability(Durability::Failing);
     if !std::mem::replace(is_failing, true) {

@@ -20,7 +20,8 @@ use tokio::sync::oneshot;
 use tokio::time;
 use tracing::{error, info, warn};
 
-/// Creates the node that a state directory has. `log_id` is secret and random.
+/// Opens the state directory and creates the node from its content. `log_id` must be secret and
+/// random.
 ///
 /// # Errors
 /// If the directory cannot be used. The message says what to do.
@@ -65,10 +66,10 @@ pub(super) fn open_settings(node: &NodeSettings, log_id: [u8; 32]) -> OpenSettin
     }
 }
 
-/// What the thread does instead of further jobs.
+/// A final function for the disk thread to run on its files before it exits.
 type LastJob<F> = Box<dyn FnOnce(F) + Send>;
 
-/// The thread that writes a node's files. It ends after this is dropped.
+/// A handle to the thread that writes a node's files. Dropping it tells the thread to exit.
 #[derive(Debug)]
 pub(crate) struct NodeDisk<F = NodeFiles> {
     thread: Thread,
@@ -86,7 +87,8 @@ impl<F: Files + Send + 'static> NodeDisk<F> {
         Ok(Self { thread, last })
     }
 
-    /// Writes what the process knows at its end. All that it has acknowledged is durable anyway.
+    /// Flushes the node's remaining state at shutdown. A timeout is safe, because everything that
+    /// the node has acknowledged is already durable.
     pub(crate) async fn close(&self, shared: &Shared) {
         let closed = async {
             while shared.cluster(|engine, now| engine.close_directory(now)) == Some(false) {
@@ -114,7 +116,7 @@ impl<F: Files + Send + 'static> NodeDisk<F> {
 
 impl<F> Drop for NodeDisk<F> {
     fn drop(&mut self) {
-        // The thread may have had its last job already.
+        // Sending fails if the thread has already exited after `end_with`.
         let _ = self.last.send(Box::new(|_| {}));
         self.thread.unpark();
     }

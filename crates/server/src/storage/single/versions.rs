@@ -6,8 +6,8 @@
 //! | `locks` | its version, u32 | 1, or 2 with long holds |
 //! | `clients` | a client; from version 2 on, the line `ticketing-server clients VERSION` | 1 |
 //!
-//! Every later format has to keep these beginnings, and the checksum of the whole file or of its
-//! first sector. Without a valid one the file is damaged, whatever version it names.
+//! Every future format must begin in the same way, and keep the checksum of the whole file or of
+//! its first sector. A file without a valid checksum is damaged, whatever version it claims.
 
 use super::{FILE_NAME, FILE_NAME_CLIENTS, FILE_NAME_LOCKS};
 use crate::storage::checked_file::{self, ReadError};
@@ -19,19 +19,19 @@ use std::path::Path;
 const STATE_VERSION: u32 = 3;
 const LOCKS_VERSION: u32 = 2;
 const CLIENTS_VERSION: u32 = 1;
-/// Enough for the version of each file.
+/// How many bytes to read from the start of a file to find its format version.
 const BEGINNING_SIZE_BYTES: u64 = 64;
 
 /// Checks that no file of the directory has a newer format. Changes nothing.
 ///
 /// # Errors
-/// Names the first that has, or that cannot be read.
+/// If a file has a newer format or cannot be read. The error names the first such file.
 pub(crate) fn check_versions(directory: &Path) -> Result<(), StateError> {
     check(&directory.join(FILE_NAME), |bytes| line(bytes, FILE_NAME) > Some(STATE_VERSION))?;
     check(&directory.join(FILE_NAME_LOCKS), |bytes| number(bytes) > Some(LOCKS_VERSION))?;
     let clients = directory.join(FILE_NAME_CLIENTS);
     match check(&clients, |bytes| line(bytes, FILE_NAME_CLIENTS) > Some(CLIENTS_VERSION)) {
-        // A server can do without the addresses.
+        // Ignore an unreadable `clients` file, because the server can run without the addresses.
         Err(StateError::Io(..)) => Ok(()),
         result => result,
     }
@@ -49,7 +49,7 @@ fn check(file: &Path, is_newer: impl Fn(&[u8]) -> bool) -> Result<(), StateError
 
 fn beginning(file: &Path) -> io::Result<Vec<u8>> {
     let mut bytes = Vec::new();
-    // Opening a pipe would wait for another process.
+    // Only open regular files, because opening a FIFO would block.
     if file.is_file() {
         File::open(file)?.take(BEGINNING_SIZE_BYTES).read_to_end(&mut bytes)?;
     }

@@ -47,8 +47,8 @@ impl Bootstrap {
         }
     }
 
-    /// The foreign leases for which the bootstrap itself waits, because a process does not know of
-    /// such leases.
+    /// The length in seconds of the foreign lease that is delaying the bootstrap, if any. That only
+    /// happens if a process runs an older release, which would ignore such leases.
     fn foreign_wait_before_bootstrap(&self, now: Instant) -> Option<u8> {
         let others = self.others().filter_map(|slot| self.fresh_status(slot, now));
         let all = others.chain([self.own_status(now)]);
@@ -63,8 +63,8 @@ impl Bootstrap {
         self.past.next_epoch_from == NEVER
     }
 
-    /// The outlook, as far as the other nodes have told this one. An identity is over only if no
-    /// silent node can change that.
+    /// Assesses from the peers' statuses whether the cluster can recover. The outlook is unknown
+    /// until a majority is known to have no log, because silent nodes may still have theirs.
     pub(crate) fn outlook(&self, now: Instant) -> Outlook {
         let needed = self.peers.len() / 2 + 1;
         let fresh_count = self.others().filter_map(|slot| self.fresh_status(slot, now)).count()
