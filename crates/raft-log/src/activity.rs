@@ -41,9 +41,9 @@ impl PeerActivity {
         self.last_heard(peer).is_some_and(|at| self.tick_count - at < PROMPT_TICKS_MAX)
     }
 
-    /// Notes a reply to a heartbeat, and returns whether the peer already sent one in this tick. A
-    /// peer that has installed a large snapshot answers many heartbeats at once. raft-rs would send
-    /// it the same entries after each reply.
+    /// Records a heartbeat reply, and returns whether the peer has already sent one in this tick.
+    /// After installing a large snapshot, a peer answers many heartbeats at once, and raft-rs would
+    /// resend the same entries for each reply.
     pub(crate) fn is_repeated_reply(&mut self, peer: NodeId) -> bool {
         self.last_heartbeat_reply.insert(peer, self.tick_count) == Some(self.tick_count)
     }

@@ -40,7 +40,7 @@ pub(crate) fn check(message: &Message, view: &View<'_>) -> Result<(), StepFault>
             check_member(message.from, view)?;
             check_range(*commit)?;
             check_range(*index)?;
-            // Within its term, the leader's log is the longest.
+            // A follower can't acknowledge more entries than the leader of its term has.
             if view.is_leader && message.term == view.term && *index > view.last_index {
                 return Err(StepFault::Position);
             }

@@ -171,7 +171,8 @@ pub(crate) fn conf_state(membership: &Membership) -> pb::ConfState {
     }
 }
 
-/// Converts a membership change for raft-rs. A leader ends a joint membership explicitly.
+/// Converts a membership change for raft-rs. Joint consensus doesn't end automatically: the leader
+/// has to propose `LeaveJoint`.
 pub(crate) fn conf_change(change: MembershipChange) -> pb::ConfChangeV2 {
     let single = |id: NodeId, kind| pb::ConfChangeSingle {
         node_id: id.get(),

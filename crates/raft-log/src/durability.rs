@@ -1,9 +1,9 @@
-//! A log on a disk: what has to be written, and the messages that wait for it.
+//! Tracks what still has to be written to disk, and holds back the messages that depend on it.
 //!
-//! The log in memory is always ahead of the disk. The caller takes a [`Write`], makes it durable
-//! and reports that; whatever happens meanwhile goes into the next one. A node that does not lead
-//! sends nothing that rests on more than its disk has. A leader sends its entries at once, but
-//! counts and applies them only when its own disk has them.
+//! Changes reach the in-memory log first. The caller takes a [`Write`], makes it durable and
+//! reports back; any changes in the meantime go into the next write. A node other than the leader
+//! never sends a message that depends on unwritten state. A leader sends its entries at once, but
+//! counts its own copy and applies them only when they are on its disk.
 
 use crate::id::NodeId;
 use crate::limits::{
@@ -19,15 +19,15 @@ use std::time::Duration;
 pub struct Write {
     /// The latest term.
     pub term: u64,
-    /// The node that got the vote in this term.
+    /// The node that this node voted for in `term`.
     pub vote: Option<NodeId>,
     /// The commit index. The disk has all entries up to it after this write.
     pub commit: u64,
-    /// They replace earlier entries with the same or a higher index.
+    /// The entries to append. Existing entries from the first new index onwards are discarded.
     pub entries: Vec<Entry>,
 }
 
-/// A state of the log in memory.
+/// The state of the in-memory log at one point in time.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Position {
     /// The number of the last `Ready` of raft-rs.
@@ -44,27 +44,29 @@ pub(crate) struct Position {
 pub(crate) struct Durability {
     is_on: bool,
     latest: Position,
-    /// The last `Ready` with entries, a snapshot, a term or a vote.
+    /// The number of the last `Ready` that must be synced, because it had entries, a snapshot, a
+    /// new term or a vote.
     needed_ready: u64,
-    /// What the disk has once the write in progress has ended.
+    /// The state that will be on disk once the current write has finished.
     taken: Position,
     written: Position,
-    /// The first entry that no write has contained.
+    /// The index of the first entry that hasn't been included in a write yet.
     untaken_index: Option<u64>,
-    /// The index of the snapshot that the disk is about to get.
+    /// The index of the snapshot that is about to be written to disk.
     pinned: Option<u64>,
-    /// The last change of the members that was applied.
+    /// The index of the last applied membership change.
     change_index: u64,
-    /// Messages, each with the `Ready` that it waits for.
+    /// Messages that are held back, each with the number of the `Ready` that must be written first.
     held: VecDeque<(u64, Message)>,
-    /// How long the disk has not answered.
+    /// How long the node has been waiting for its disk.
     delay: Duration,
-    /// For how many ticks a follower has been ahead of this leader's disk, which made no progress.
+    /// The number of consecutive ticks in which a follower was ahead of this leader's disk. Reset
+    /// whenever a write finishes.
     lag_ticks: u32,
 }
 
 impl Durability {
-    /// For a log whose disk has this state.
+    /// Creates the tracker for a persistent log that is already on disk up to `position`.
     pub(crate) fn on_disk(position: Position) -> Self {
         Self {
             is_on: true,
@@ -83,7 +85,8 @@ impl Durability {
         self.latest
     }
 
-    /// Notes a new state of the log in memory. `first_index` is that of its first new entry.
+    /// Records the latest state of the in-memory log. `first_index` is the index of the first newly
+    /// appended entry, if any.
     pub(crate) fn advance(&mut self, latest: Position, must_sync: bool, first_index: Option<u64>) {
         self.latest = latest;
         if must_sync {
@@ -92,15 +95,16 @@ impl Durability {
         self.untaken_index = self.untaken_index.into_iter().chain(first_index).min();
     }
 
-    /// Treats the log in memory as if a disk had it.
+    /// Marks the whole in-memory log as durable without writing it.
     pub(crate) const fn skip(&mut self) {
         self.taken = self.latest;
         self.written = self.latest;
         self.untaken_index = None;
     }
 
-    /// After a restart, a node has the members of its recorded commit index. So a change of them is
-    /// the only reason to write a commit index by itself.
+    /// Records that a membership change was applied. A restarted node takes its members from the
+    /// commit index on disk, so this is the one case in which a new commit index needs its own
+    /// write.
     pub(crate) const fn record_change(&mut self, index: u64) {
         self.change_index = index;
     }
@@ -118,12 +122,12 @@ impl Durability {
         self.pinned
     }
 
-    /// Notes that the disk is about to get a snapshot at this index, and then the entries after it.
+    /// Records that a snapshot at `index` is about to be written, followed by the entries after it.
     pub(crate) const fn pin(&mut self, index: u64) {
         self.pinned = Some(index);
     }
 
-    /// Ends the pin, and returns its index.
+    /// Clears the pinned index and returns it.
     pub(crate) const fn unpin(&mut self) -> Option<u64> {
         self.pinned.take()
     }
@@ -134,7 +138,7 @@ impl Durability {
         self.untaken_index.take()
     }
 
-    /// Ends the write, and passes on the messages that waited for it.
+    /// Marks the current write as durable, and releases the messages that were waiting for it.
     pub(crate) fn finish(&mut self, out: &mut Vec<Message>) {
         self.written = self.taken;
         self.lag_ticks = 0;
@@ -142,7 +146,7 @@ impl Durability {
         out.extend(self.held.drain(..count).map(|(_, message)| message));
     }
 
-    /// The last `Ready` that needs nothing more from the disk.
+    /// The number of the last `Ready` that can be reported to raft-rs as persisted.
     pub(crate) fn persisted_ready(&self) -> u64 {
         if self.is_settled() { self.latest.ready } else { self.written.ready }
     }
@@ -155,11 +159,15 @@ impl Durability {
         self.latest.term == self.written.term && self.latest.vote == self.written.vote
     }
 
-    /// Sends a message of a node that does not lead, or holds it until the disk has all that came
-    /// before it. The reply to a heartbeat promises only the term, so a short stall of the
-    /// followers' disks does not depose their leader. A pre-vote promises nothing; if it waited
-    /// for entries, two nodes would start their elections at the same time. It does wait for a
-    /// vote, or a further election would begin before this one can end.
+    /// Sends a non-leader's message, or holds it back until all earlier changes are on disk. Two
+    /// kinds of message wait for less.
+    ///
+    /// A heartbeat reply promises only the term, so it doesn't wait for entries. This way, a short
+    /// stall of the followers' disks doesn't depose the leader.
+    ///
+    /// A pre-vote promises nothing, and if it waited for entries, two nodes could start elections
+    /// at the same time. It does wait until this node's vote is written, or a new election would
+    /// begin before the current one could finish.
     pub(crate) fn send(&mut self, message: Message, out: &mut Vec<Message>) {
         if let Body::HeartbeatReply { .. } = message.body {
             if self.delay >= DISK_SILENCE_TIME {
@@ -181,7 +189,7 @@ impl Durability {
         }
     }
 
-    /// Whether further entries have to wait at the leader.
+    /// Whether so much is unwritten that this follower must drop further appends from the leader.
     pub(crate) const fn is_full(&self) -> bool {
         let unwritten = self.latest.appended_size_bytes - self.written.appended_size_bytes;
         unwritten >= UNWRITTEN_SIZE_BYTES_MAX
@@ -195,7 +203,8 @@ impl Durability {
         self.delay >= DISK_STALL_TIME
     }
 
-    /// Counts a tick of a leader. Returns whether it should let a follower lead instead.
+    /// Returns whether this leader's disk has lagged for so long that a follower should take over.
+    /// Call this once per tick.
     pub(crate) const fn lags(&mut self, is_follower_ahead: bool) -> bool {
         self.lag_ticks = if is_follower_ahead { self.lag_ticks.saturating_add(1) } else { 0 };
         self.lag_ticks >= DISK_LAG_TICKS_MAX

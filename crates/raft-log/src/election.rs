@@ -24,12 +24,12 @@ pub(crate) struct Elections {
     random: Random,
     timeout_ticks: usize,
     campaign: Option<Campaign>,
-    /// How long a message to the farthest peer and its answer take.
+    /// The round-trip time to the farthest peer.
     round_trip_ticks: usize,
-    /// Time that has passed but not for raft-rs, in units of a tick divided by
-    /// [`ELECTION_TICKS_MIN`].
+    /// Elapsed time that hasn't yet been passed to raft-rs as a tick. One real tick adds
+    /// [`ELECTION_TICKS_MIN`] units.
     unspent_time: usize,
-    /// The place of this node among those that may succeed the leader, and their number.
+    /// This node's position in the order in which followers campaign, and the number of followers.
     campaign_order: (usize, usize),
 }
 
@@ -56,22 +56,23 @@ impl Elections {
         }
 
         if !node.raft.promotable() && node.raft.election_elapsed > ELECTION_TICKS_MAX {
-            // A learner starts no election, so it would name a dead leader for ever.
+            // A learner never starts an election, so it would otherwise report a dead leader for
+            // ever.
             node.raft.leader_id = INVALID_ID;
         }
 
         if node.raft.leader_id != INVALID_ID || !node.raft.promotable() {
             self.campaign = None;
         } else if !(has_disk && awaits_votes(node)) && self.is_next_due() {
-            // Fails only while a change of members is unapplied. The series continues.
+            // This has no effect while a membership change is unapplied, but will be retried.
             let _ = node.campaign();
         } else if matches!(node.raft.state, StateRole::Candidate | StateRole::PreCandidate)
             && self.campaign.is_none()
             && node.raft.election_elapsed < elapsed
         {
-            // The election timeout has passed. If this election fails, because a voter still
-            // follows the old leader or another node campaigns too, waiting for another whole
-            // timeout would double the time without a leader.
+            // The timeout has just started an election, so schedule quick retries. It may fail if a
+            // voter still follows the old leader or another node campaigns too, and waiting for
+            // another full timeout would double the time without a leader.
             let ticks_left = self.retry_pause();
             self.start_series(ticks_left);
         }
@@ -84,8 +85,8 @@ impl Elections {
         }
     }
 
-    /// Whether raft-rs advances by one tick. Its time passes more slowly the longer a round trip
-    /// takes, so that the shortest election timeout grows by two round trips.
+    /// Counts one real tick, and returns whether raft-rs should tick too. Its clock is slowed down
+    /// so that the shortest election timeout grows by two round trips.
     fn advance(&mut self) -> bool {
         let raft_tick_time = ELECTION_TICKS_MIN + 2 * self.round_trip_ticks;
         self.unspent_time += ELECTION_TICKS_MIN;
@@ -102,14 +103,14 @@ impl Elections {
         self.start_series(CAMPAIGN_START_TICKS + self.head_start());
     }
 
-    /// How much earlier the first follower starts than this one. Two that start within half a round
-    /// trip both fail.
+    /// How many ticks after the first follower this node campaigns. Followers are staggered because
+    /// two that campaign within half a round trip of each other both fail.
     fn head_start(&self) -> usize {
         let (rank, _) = self.campaign_order;
         rank * (CAMPAIGN_STEP_TICKS + self.round_trip_ticks)
     }
 
-    /// Lets another candidate finish, whose term has just begun.
+    /// Postpones this node's next election, so that the candidate of the new term has time to win.
     pub(crate) fn wait_for_other(&mut self) {
         if let Some(Campaign { tries_left, .. }) = self.campaign {
             let ticks_left = self.retry_pause();
@@ -125,13 +126,13 @@ impl Elections {
         self.round_trip_ticks = (ticks as usize).min(ROUND_TRIP_TICKS_MAX);
     }
 
-    /// Sets the place of this node among those that may succeed the leader.
+    /// Sets this node's position (`rank`) in the order in which the `count` followers campaign.
     pub(crate) fn set_campaign_order(&mut self, rank: usize, count: usize) {
         self.campaign_order = (rank, count.max(1));
     }
 
-    /// Overrides the election timeout of raft-rs, which comes from the system's random numbers,
-    /// with a seeded one. Must follow every call that may have set it.
+    /// Replaces the election timeout that raft-rs drew from the system's random source with our
+    /// seeded one. Must follow every call in which raft-rs may have reset its timeout.
     pub(crate) fn override_timeout(&self, node: &mut RawNode<Log>) {
         node.raft.set_randomized_election_timeout(self.timeout_ticks);
     }
@@ -142,7 +143,8 @@ impl Elections {
         self.override_timeout(node);
     }
 
-    /// Each follower draws from a range of its own, so that two rarely start at the same time.
+    /// Picks a random election timeout. Each follower uses a different range, which makes split
+    /// votes rare.
     fn pick_timeout(&mut self) {
         let (rank, count) = self.campaign_order;
         let first = ELECTION_TICKS_MIN + ELECTION_MARGIN_TICKS;
@@ -155,7 +157,7 @@ impl Elections {
         self.campaign = Some(Campaign { ticks_left, tries_left: CAMPAIGN_COUNT_MAX });
     }
 
-    /// A pause in which an election can succeed.
+    /// Picks the number of ticks until the next attempt, long enough for an election to finish.
     fn retry_pause(&mut self) -> usize {
         let pause = self.random.between(CAMPAIGN_PAUSE_TICKS / 2, CAMPAIGN_PAUSE_TICKS);
         pause + 2 * self.round_trip_ticks + self.head_start()
@@ -179,8 +181,8 @@ impl Elections {
     }
 }
 
-/// Whether the node is a candidate without a refusal. A majority has agreed in the pre-vote,
-/// so only their disks are missing, and a further election would make them write again.
+/// Whether the node is a candidate that no voter has rejected. A majority agreed in the pre-vote,
+/// so the voters only have to persist their votes, and a new election would make them start again.
 fn awaits_votes(node: &RawNode<Log>) -> bool {
     let (_, refused_count, _) = node.raft.prs().tally_votes();
     node.raft.state == StateRole::Candidate && refused_count == 0

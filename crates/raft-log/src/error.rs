@@ -6,7 +6,7 @@ use core::fmt;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum StepFault {
-    /// The message is for another node.
+    /// The message is addressed to another node, or claims to come from this node.
     Addressee,
     /// The commit index is beyond the end of this node's log.
     Commit,
@@ -81,13 +81,13 @@ impl core::error::Error for ProposeError {}
 pub enum MembershipFault {
     /// The generation was already assigned.
     GenerationUsed,
-    /// A replacement is in progress.
+    /// A voter is being replaced (joint consensus), so no other change is allowed.
     Joint,
-    /// No replacement is in progress.
+    /// `LeaveJoint` was requested, but no voter is being replaced.
     NotJoint,
     /// The node is not a learner.
     NotLearner,
-    /// The node is not a voter of that slot.
+    /// The node to replace is not the voter in the learner's slot.
     NotVoter,
     /// An earlier change has not been applied.
     Pending,
@@ -117,7 +117,7 @@ impl fmt::Display for MembershipFault {
 
 impl core::error::Error for MembershipFault {}
 
-/// The parts of a saved node do not fit together.
+/// A node's saved state is inconsistent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct SavedFault;
 

@@ -5,8 +5,8 @@ use core::fmt;
 
 /// A process that is or was a member: its slot and its generation in that slot.
 ///
-/// The log assigns generations, from 1 for each slot, and never assigns one twice. A process that
-/// has lost its log therefore cannot vote again with the identity that it voted with before.
+/// The log numbers the generations of each slot from 1, and never reuses a number. A process that
+/// has lost its log therefore cannot vote again under its old id.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct NodeId(u64);
 

@@ -3,9 +3,11 @@
 //! [`RaftLog`] is one node. Its inputs are ticks, messages from peers and proposals; its outputs
 //! are messages to send and entries for a [`StateMachine`] to apply. It opens no socket, reads no
 //! clock and derives its election timeouts from a seed, so tests can run whole clusters
-//! deterministically. A node without a disk loses its log with its process, and the next one joins
-//! with a new [`NodeId`]. A node [`RaftLog::on_disk`] hands out [`Write`]s, from which a [`Replay`]
-//! restores the same member.
+//! deterministically.
+//!
+//! A node without a disk loses its log when its process ends, so the next process joins with a new
+//! [`NodeId`]. After [`RaftLog::on_disk`], a node produces [`Write`]s for the caller to persist,
+//! from which a [`Replay`] restores the same member.
 //!
 //! raft-rs panics on invalid messages, so [`RaftLog::step`] validates each message first. Encoding
 //! and decoding messages is up to the caller.

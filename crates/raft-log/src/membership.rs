@@ -22,7 +22,7 @@ pub struct Membership {
 pub enum MembershipChange {
     /// Adds a new process as a learner.
     AddLearner(NodeId),
-    /// Ends a replacement. From then on, only the new voters decide.
+    /// Leaves joint consensus after a `Replace`. From then on, only the new voters count.
     LeaveJoint,
     /// Removes a learner.
     RemoveLearner(NodeId),
@@ -66,7 +66,7 @@ impl Membership {
         }
     }
 
-    /// Whether a replacement is in progress.
+    /// Whether a voter is being replaced (joint consensus).
     pub fn is_joint(&self) -> bool {
         !self.outgoing.is_empty()
     }

@@ -25,7 +25,7 @@ pub enum Body {
     Append {
         /// Index of the entry before the first one.
         previous_index: u64,
-        /// Term of that entry.
+        /// The term of the entry at `previous_index`.
         previous_term: u64,
         commit: u64,
         entries: Vec<Entry>,
@@ -42,7 +42,7 @@ pub enum Body {
         index: u64,
         /// The index to try next.
         hint_index: u64,
-        /// The follower's term at that index.
+        /// The term of the follower's entry at `hint_index`.
         hint_term: u64,
         commit: u64,
     },
@@ -50,7 +50,8 @@ pub enum Body {
     Heartbeat {
         /// The leader's commit index, or the follower's last matching index if that is lower.
         commit: u64,
-        /// The last index that no peer needs any more. 0 if unknown.
+        /// The index up to which no peer needs entries any more, so that they can be compacted. 0
+        /// if unknown.
         unneeded: u64,
     },
     /// Follower to leader: reply to a heartbeat.
@@ -64,10 +65,10 @@ pub enum Body {
         kind: VoteKind,
         /// The last index in the candidate's log.
         last_index: u64,
-        /// The term of that entry.
+        /// The term of the entry at `last_index`.
         last_term: u64,
         commit: u64,
-        /// The term of that entry.
+        /// The term of the entry at the commit index.
         commit_term: u64,
     },
     /// Voter to candidate: reply to a vote request.
@@ -76,7 +77,7 @@ pub enum Body {
         granted: bool,
         /// The voter's commit index, if the vote was refused.
         commit: u64,
-        /// The term of that entry.
+        /// The term of the entry at the commit index.
         commit_term: u64,
     },
 }
@@ -86,7 +87,7 @@ pub enum Body {
 pub enum VoteKind {
     /// A pre-vote. It changes no state.
     Pre,
-    /// A vote.
+    /// An ordinary vote, which follows a successful pre-vote.
     Real,
     /// A vote during a leadership transfer. Voters grant it even if they still hear from the
     /// leader. The reply has the kind [`VoteKind::Real`].
@@ -118,8 +119,8 @@ pub enum Payload {
 pub struct SnapshotMeta {
     /// The last index in the snapshot.
     pub index: u64,
-    /// The term of that entry.
+    /// The term of the last entry in the snapshot.
     pub term: u64,
-    /// The members at that index.
+    /// The members as of the snapshot's last entry.
     pub membership: Membership,
 }

@@ -26,8 +26,8 @@ use crate::transfers::SnapshotTransfers;
 use bytes::Bytes;
 use raft::{RawNode, SnapshotStatus, StateRole};
 
-/// A bootstrapped log starts after this index. It is not 0, so the log alone can never bring in a
-/// new node: it does not contain the first members, but a snapshot does.
+/// A bootstrapped log starts after this index. It is above 0 so that a joining node always needs a
+/// snapshot: the initial members are listed in snapshots, but not in any log entry.
 const BOOTSTRAP_INDEX: u64 = 1;
 const BOOTSTRAP_TERM: u64 = 1;
 
@@ -42,7 +42,7 @@ pub enum Role {
     Candidate,
     /// Follows a leader, or waits for one.
     Follower,
-    /// Leads.
+    /// Accepts proposals and replicates them.
     Leader,
     /// Receives the log, but does not vote.
     Learner,
@@ -60,7 +60,7 @@ pub enum Event {
         /// Set if this node made the proposal, as in [`crate::Applied::proposal`].
         proposal: Option<ProposalId>,
         change: MembershipChange,
-        /// Why the change had no effect.
+        /// Why the change was refused. `None` if it took effect.
         refused: Option<MembershipFault>,
     },
     /// This node was removed from the cluster and cannot return.
@@ -76,15 +76,15 @@ pub struct Output {
     pub messages: Vec<Message>,
     /// Events, in order.
     pub events: Vec<Event>,
-    /// A snapshot from the leader that a node with a disk has installed. Its index is pinned, and
-    /// the next write has to be [`RaftLog::take_write_after_pin`].
+    /// A snapshot that was just installed and still has to be written to disk. Its index is pinned
+    /// (see [`RaftLog::pin`]), and the next write must come from [`RaftLog::take_write_after_pin`].
     pub installed: Option<(SnapshotMeta, Bytes)>,
 }
 
 /// The result of sending a snapshot.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum SnapshotOutcome {
-    /// The peer has received all of it.
+    /// The peer has received the whole snapshot.
     Sent,
     /// Sending failed. The snapshot should be sent again.
     Failed,
@@ -93,13 +93,14 @@ pub enum SnapshotOutcome {
 /// The status of a member.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct MemberStatus {
-    /// The member.
+    /// The member's node id.
     pub id: NodeId,
     /// Whether the member is a voter.
     pub is_voter: bool,
     /// The last index that the member is known to have. Set if this node leads.
     pub matched: Option<u64>,
-    /// Whether it sent a message within [`crate::limits::HEARD_TICKS_MAX`]. Set if this node leads.
+    /// Whether the member has sent a message within [`crate::limits::HEARD_TICKS_MAX`]. `None`
+    /// unless this node is the leader.
     pub is_heard: Option<bool>,
 }
 
@@ -119,7 +120,7 @@ pub struct Status {
     pub last: u64,
     /// The members in ascending order.
     pub members: Vec<MemberStatus>,
-    /// Whether a replacement is in progress.
+    /// Whether a voter is being replaced (joint consensus).
     pub is_joint: bool,
 }
 
@@ -136,10 +137,11 @@ pub struct RaftLog<M: StateMachine> {
     snapshots: SnapshotTransfers,
     /// The decoded snapshot from the message that is being handled.
     image: Option<(SnapshotMeta, M::Image)>,
-    /// The last index that no peer needs any more, as the leader has told.
+    /// The index up to which no peer needs entries any more, according to the leader's heartbeats.
+    /// 0 if unknown.
     unneeded: u64,
     ranks: Ranks,
-    /// The leadership that was last reported.
+    /// The term, leader and role in the last [`Event::Leadership`], or their initial values.
     reported: (u64, Option<NodeId>, Role),
     removed_reported: bool,
 }
@@ -182,8 +184,8 @@ impl<M: StateMachine> RaftLog<M> {
             max_inflight_msgs: APPENDS_IN_FLIGHT_MAX,
             check_quorum: true,
             pre_vote: true,
-            // Followers learn the commit index from the next append or heartbeat. Halves the
-            // messages.
+            // Followers learn the commit index from the next append or heartbeat instead, which
+            // halves the number of messages.
             skip_bcast_commit: true,
             max_uncommitted_size: UNCOMMITTED_SIZE_BYTES_MAX,
             ..raft::Config::default()
@@ -216,7 +218,8 @@ impl<M: StateMachine> RaftLog<M> {
     pub fn tick(&mut self, machine: &mut M, out: &mut Output) {
         self.activity.tick();
 
-        // A slow disk must not use up the time of the election that waits for it.
+        // Pause the election timer while the disk is stalled or is writing a vote or an installed
+        // snapshot, so that an election doesn't time out because of a slow disk.
         let does_time_pass =
             self.role() == Role::Leader || self.may_campaign() && self.durability.is_vote_written();
         if does_time_pass && self.term() < TERM_OR_INDEX_LIMIT - 2 {
@@ -341,8 +344,8 @@ impl<M: StateMachine> RaftLog<M> {
     /// has caught up replaces the voter automatically.
     ///
     /// # Errors
-    /// Returns why nothing was proposed: [`MembershipFault::RemovesLeader`] for this node's own
-    /// slot.
+    /// Returns why nothing was proposed, for example [`MembershipFault::RemovesLeader`] if `slot`
+    /// is this node's own.
     pub fn admit(
         &mut self,
         slot: u8,
@@ -385,21 +388,21 @@ impl<M: StateMachine> RaftLog<M> {
         self.proposals.open(self.raft.raft.raft_log.last_index())
     }
 
-    /// Sets the ranks for all further leadership transfers.
+    /// Sets which slots to prefer as the target of future leadership transfers.
     pub const fn rank_successors(&mut self, ranks: Ranks) {
         self.ranks = ranks;
     }
 
-    /// Whether a transfer would pass over a voter of a higher rank, because it lacks an entry or
-    /// does not answer.
+    /// Whether a leadership transfer started now would skip the highest-ranked active voter,
+    /// because that voter is missing entries or is slow to respond.
     pub fn is_best_successor_behind(&self) -> bool {
         let best = self.successors().map(|(_, rank)| rank).max();
         self.successor().map(|(_, rank)| rank) < best
     }
 
-    /// Starts a leadership transfer and returns its target: the active voter with the longest log,
-    /// and among equals that of the highest rank. Proposals are refused during the transfer; see
-    /// [`RaftLog::is_handing_over`].
+    /// Starts a leadership transfer and returns its target: the active voter with the longest log.
+    /// Ties go to a voter that has responded recently, and then to the highest rank. Proposals are
+    /// refused during the transfer; see [`RaftLog::is_handing_over`].
     pub fn hand_over(&mut self, machine: &mut M, out: &mut Output) -> Option<NodeId> {
         let target = self.transfer();
         self.run_until_idle(machine, out);
@@ -436,8 +439,8 @@ impl<M: StateMachine> RaftLog<M> {
 
     /// Reports that a peer closed its connection, which usually means that its process has ended.
     /// If the peer was the leader, this node starts an election without waiting for the timeout. If
-    /// it was still alive, that costs one election and no safety, because no request relies on a
-    /// leader lease.
+    /// the leader is still alive, that wastes an election but is safe, because no request relies on
+    /// a leader lease.
     pub fn link_closed(&mut self, peer: NodeId, machine: &mut M, out: &mut Output) {
         self.raft.report_unreachable(peer.get());
         self.activity.link_closed(peer);
@@ -450,7 +453,7 @@ impl<M: StateMachine> RaftLog<M> {
         self.run_until_idle(machine, out);
     }
 
-    /// Reports the result of sending a [`Body::Snapshot`]. Must follow each of them.
+    /// Reports the result of sending a [`Body::Snapshot`]. Must be called for every such message.
     pub fn snapshot_sent(
         &mut self,
         to: NodeId,
@@ -545,12 +548,12 @@ impl<M: StateMachine> RaftLog<M> {
         }
     }
 
-    /// Whether a peer is active.
+    /// Whether `id` is this node, or a peer that has sent a message recently.
     fn is_heard(&self, id: NodeId) -> bool {
         id == self.id || self.activity.is_heard(id)
     }
 
-    /// Reports a change of leadership.
+    /// Emits [`Event::Leadership`] if the term, the leader or this node's role has changed.
     fn report_leadership(&mut self, out: &mut Output) {
         let term = self.term();
         let leader = self.leader();

@@ -6,7 +6,7 @@ use std::collections::VecDeque;
 /// This node's proposals that have not been applied.
 #[derive(Debug, Default)]
 pub(crate) struct OpenProposals {
-    /// Each with the index of its entry, in the order of the log.
+    /// The log index and id of each proposal, in log order.
     open: VecDeque<(u64, ProposalId)>,
     last_id: u64,
 }

@@ -1,4 +1,4 @@
-//! A member as its disk has it, from which a later process resumes.
+//! A member's persisted state, and how a restarted process resumes from it.
 
 use crate::check::check_entries;
 use crate::convert;
@@ -14,25 +14,25 @@ use crate::storage::Log;
 use raft::eraftpb::HardState;
 use std::collections::VecDeque;
 
-/// Everything that a member has to remember, except for the state machine. At most one node
-/// may be created from it: two would vote twice.
+/// Everything that a member has to remember, except for the state machine. Create at most one node
+/// from it, because two nodes with the same id could vote twice.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SavedLog {
-    /// The member.
+    /// The member's node id.
     pub id: NodeId,
-    /// The latest term that it knew.
+    /// The latest term that the member has seen.
     pub term: u64,
-    /// The node that it voted for in this term.
+    /// The node that the member voted for in `term`.
     pub vote: Option<NodeId>,
     /// The index before the first entry.
     pub base_index: u64,
-    /// The term of the entry at that index.
+    /// The term of the entry at `base_index`.
     pub base_term: u64,
-    /// The end of the log. Not all of it may be committed.
+    /// The entries after `base_index`. The last ones may be uncommitted.
     pub entries: Vec<Entry>,
-    /// The last applied index. The state machine must be in the state after it.
+    /// The last applied index. The state machine must reflect exactly the entries up to this index.
     pub applied: u64,
-    /// The members at that index.
+    /// The members as of the last applied index.
     pub membership: Membership,
 }
 
@@ -56,15 +56,15 @@ impl SavedLog {
 #[derive(Debug)]
 pub struct Replay {
     saved: SavedLog,
-    /// Each with the time of the write that contained it.
+    /// The tail of the log. Each entry is paired with the time of the write that contained it.
     entries: VecDeque<(Entry, u64)>,
-    /// The memory that the applied ones of them take.
+    /// The memory used by the applied entries that are still in `entries`.
     applied_size_bytes: usize,
     commit: u64,
 }
 
 impl Replay {
-    /// Begins at a snapshot, which the state machine has installed.
+    /// Starts a replay from a snapshot that the state machine has already installed.
     pub fn new(id: NodeId, snapshot: SnapshotMeta) -> Self {
         let SnapshotMeta { index, term, membership } = snapshot;
         let saved = SavedLog {
@@ -80,10 +80,11 @@ impl Replay {
         Self { saved, entries: VecDeque::new(), applied_size_bytes: 0, commit: index }
     }
 
-    /// Adds the next write. `time` is any number, which comes back with its entries.
+    /// Adds the next write. `time` is an opaque value that [`Self::apply`] passes back with each of
+    /// the write's entries.
     ///
     /// # Errors
-    /// Returns [`SavedFault`] if it cannot follow the earlier ones.
+    /// Returns [`SavedFault`] if the write is inconsistent with the earlier writes.
     pub fn add(&mut self, write: Write, time: u64) -> Result<(), SavedFault> {
         if let Some(first) = write.entries.first() {
             if first.index <= self.commit || first.index - 1 > self.last_index() {
@@ -108,7 +109,7 @@ impl Replay {
         self.saved.base_index.saturating_add(self.entries.len() as u64)
     }
 
-    /// Passes the committed entries that are new to `apply`, each with its time.
+    /// Calls `apply` for each newly committed entry with data, along with the time of its write.
     ///
     /// # Errors
     /// Returns the first error of `apply`.
@@ -124,7 +125,7 @@ impl Replay {
                 Payload::Data(data) if data.is_empty() => {}
                 Payload::Data(data) => apply(Applied { index, term, proposal: None, data }, *time)?,
                 Payload::Membership(change) => {
-                    // A change that is not allowed had no effect the first time either.
+                    // Skip an invalid change, which also had no effect when it was first applied.
                     if let Ok(after) = saved.membership.after(*change) {
                         saved.membership = after;
                     }
@@ -144,7 +145,8 @@ impl Replay {
         Ok(())
     }
 
-    /// Returns the member. Entries beyond the commit index stay: the leader may have answered them.
+    /// Returns the restored state. Entries beyond the recorded commit index are kept, because the
+    /// leader may already have committed them and replied to its clients.
     pub fn finish(self) -> SavedLog {
         SavedLog {
             entries: self.entries.into_iter().map(|(entry, _)| entry).collect(),
@@ -161,11 +163,11 @@ fn size_bytes(entry: &Entry) -> usize {
 }
 
 impl<M: StateMachine> RaftLog<M> {
-    /// Creates the node that resumes a saved one. It asks for votes soon, because the whole
-    /// cluster may have been stopped.
+    /// Creates a node from its saved state. The node campaigns early, because the whole cluster may
+    /// have been stopped.
     ///
     /// # Errors
-    /// Returns [`SavedFault`] if the parts do not fit together.
+    /// Returns [`SavedFault`] if the saved state is inconsistent.
     pub fn resume(saved: SavedLog, seed: u64) -> Result<Self, SavedFault> {
         saved.check()?;
         let SavedLog { id, term, vote, base_index, base_term, entries, applied, membership } =

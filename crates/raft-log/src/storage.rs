@@ -17,7 +17,7 @@ pub(crate) struct Log {
     initial: RaftState,
     /// Peers that raft-rs could not send a snapshot to, because there was none.
     snapshot_requests: RefCell<Vec<u64>>,
-    /// The snapshot for these peers, while it is being sent.
+    /// The snapshot to give to raft-rs. Set only while raft-rs creates the messages that carry it.
     snapshot: Option<Snapshot>,
 }
 
@@ -37,7 +37,7 @@ impl Log {
         }
     }
 
-    /// Adds what a stopped node had in its log, and its votes.
+    /// Restores the entries and the hard state (term, vote and commit index) of a restarted node.
     pub(crate) fn with_entries(mut self, entries: Vec<Entry>, hard_state: HardState) -> Self {
         self.append(entries);
         self.initial.hard_state = hard_state;

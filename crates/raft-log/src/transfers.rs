@@ -8,13 +8,13 @@ use crate::membership::Membership;
 use crate::message::SnapshotMeta;
 use std::collections::BTreeSet;
 
-/// The snapshot that a leader makes for its peers, and the peers that catch up through one. Peers
-/// have the ids of raft-rs here.
+/// Tracks the snapshot that a leader is making, and the peers that are catching up from a snapshot.
+/// Peers are identified by their raw raft-rs ids.
 #[derive(Debug, Default)]
 pub(crate) struct SnapshotTransfers {
     /// The snapshot that is being made, and the peers that it will be sent to.
     in_progress: Option<(SnapshotMeta, Vec<u64>)>,
-    /// Peers that catch up through a snapshot, from its start until they have caught up.
+    /// The peers for which a snapshot was started, and which haven't caught up yet.
     catching_up: BTreeSet<u64>,
     sent_membership: Membership,
     sent_size_bytes: usize,
@@ -35,11 +35,12 @@ impl SnapshotTransfers {
         self.in_progress = Some((meta, receivers));
     }
 
-    /// Lets further peers wait for the snapshot that is being made.
+    /// Adds more receivers to the snapshot that is being made.
     pub(crate) fn add_receivers(&mut self, mut peers: Vec<u64>) {
         let Some((meta, receivers)) = &mut self.in_progress else { return };
-        // A node that was added after the snapshot had begun is not a member in it, so it cannot
-        // install it. raft-rs requests another one after its next heartbeat reply.
+        // A node that joined after the snapshot began isn't in the snapshot's membership, and so
+        // can't install it. raft-rs will request a new snapshot after that node's next heartbeat
+        // reply.
         let is_in = |id: u64| NodeId::from_u64(id).is_some_and(|id| meta.membership.contains(id));
         peers.retain(|id| is_in(*id) && !receivers.contains(id));
         self.catching_up.extend(&peers);
@@ -51,7 +52,8 @@ impl SnapshotTransfers {
         self.in_progress = None;
     }
 
-    /// Notes that the snapshot is complete and about to be sent. Returns it with its receivers.
+    /// Records that the snapshot is complete and about to be sent. Returns its metadata and
+    /// receivers.
     pub(crate) fn finish(&mut self, size_bytes: usize) -> Option<(SnapshotMeta, Vec<u64>)> {
         let (meta, receivers) = self.in_progress.take()?;
         self.sent_membership = meta.membership.clone();
@@ -59,7 +61,8 @@ impl SnapshotTransfers {
         Some((meta, receivers))
     }
 
-    /// The members in the last snapshot that was sent. raft-rs stores only part of a membership.
+    /// The membership of the last snapshot sent. It is kept here because the snapshot type of
+    /// raft-rs has no field for the slots' generations.
     pub(crate) const fn sent_membership(&self) -> &Membership {
         &self.sent_membership
     }
@@ -68,8 +71,8 @@ impl SnapshotTransfers {
         !self.catching_up.is_empty()
     }
 
-    /// Keeps the peers that still catch up. `keeps` gets each peer, and whether that peer waits for
-    /// the snapshot that is being made.
+    /// Retains the catching-up peers for which `keeps` returns `true`. Its arguments are the peer's
+    /// id, and whether the peer is waiting for the snapshot that is being made.
     pub(crate) fn retain_catching_up(&mut self, keeps: impl Fn(u64, bool) -> bool) {
         let waiting = self.in_progress.as_ref().map_or(&[][..], |(_, receivers)| receivers);
         self.catching_up.retain(|id| keeps(*id, waiting.contains(id)));

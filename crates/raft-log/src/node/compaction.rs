@@ -8,8 +8,8 @@ use crate::limits::{
 use crate::machine::StateMachine;
 use raft::{Progress, ProgressState};
 
-/// A peer has caught up after a snapshot if it lacks at most this many entries. Even the largest
-/// ones fit into the log that is kept for every peer.
+/// After a snapshot, a peer counts as caught up once it is at most this many entries behind. Even
+/// at their maximum size, these entries fit within the log's normal size limit.
 const CAUGHT_UP_LAG_ENTRIES_MAX: u64 = 8;
 const _: () =
     assert!(CAUGHT_UP_LAG_ENTRIES_MAX as usize * 2 * ENTRY_SIZE_BYTES_MAX <= LOG_SIZE_BYTES_MAX);
@@ -38,7 +38,8 @@ impl<M: StateMachine> RaftLog<M> {
         }
     }
 
-    /// Removes the peers that have caught up or are no longer active.
+    /// Stops tracking the snapshot receivers that have caught up, or for which the log is no longer
+    /// kept.
     fn update_catching_up(&mut self) {
         if !self.snapshots.is_any_catching_up() {
             return;
@@ -60,7 +61,7 @@ impl<M: StateMachine> RaftLog<M> {
         self.snapshots = snapshots;
     }
 
-    /// Returns the last index that all peers have for which the log is kept. A follower keeps the
+    /// Returns the index after which entries must be kept for lagging peers. A follower keeps the
     /// same entries as its leader, because it may have to send them as the next leader.
     pub(super) fn needed_index(&self) -> u64 {
         if self.role() != Role::Leader {
@@ -76,10 +77,11 @@ impl<M: StateMachine> RaftLog<M> {
         self.raft.raft.prs().iter().filter_map(of).min().unwrap_or(u64::MAX)
     }
 
-    /// Whether the log is kept for a peer: if it is active, or a voter that may return, or a
-    /// snapshot is being sent to it. While it installs a large snapshot, a peer sends nothing for
-    /// seconds, and then needs the entries that follow. If the peer has died, sending the snapshot
-    /// fails.
+    /// Whether to keep the entries that a peer is missing. They are kept for an active peer, for a
+    /// voter that may come back, and for a peer that is being sent a snapshot.
+    ///
+    /// A peer that is installing a large snapshot sends nothing for seconds, but then needs the
+    /// entries after it. If the peer has died instead, the snapshot transfer will fail.
     fn keeps_log_for(&self, id: u64) -> bool {
         let progress = self.raft.raft.prs().get(id);
         let may_return = |id: NodeId| {

@@ -1,4 +1,5 @@
-//! What the caller and a node tell each other about its disk.
+//! The persistence methods of [`RaftLog`]: the caller takes writes, and reports when they are
+//! durable.
 
 use super::{Output, RaftLog, Role};
 use crate::convert;
@@ -10,9 +11,11 @@ use raft::{ProgressState, Storage};
 use std::time::Duration;
 
 impl<M: StateMachine> RaftLog<M> {
-    /// Makes a new node wait for a disk, which has the node's present state or gets it before any
-    /// message is sent. A node that joins needs its disk only from its first snapshot on: if it
-    /// ends before that, its id is not used again.
+    /// Enables persistence on a newly created node. The caller must make sure that the node's
+    /// current state is on disk before it sends any message.
+    ///
+    /// A joining node needs no writes until its first snapshot. If it stops before then, its id is
+    /// never used again.
     #[must_use]
     pub fn on_disk(mut self) -> Self {
         let raft::eraftpb::HardState { term, vote, commit, .. } = self.raft.raft.hard_state();
@@ -21,19 +24,19 @@ impl<M: StateMachine> RaftLog<M> {
         self
     }
 
-    /// Whether [`RaftLog::take_write`] is due.
+    /// Whether there are changes to persist, so that [`RaftLog::take_write`] should be called.
     pub const fn wants_write(&self) -> bool {
         self.durability.wants_write()
     }
 
-    /// Returns what has changed since the last write, which must have ended.
+    /// Returns the changes since the previous write. That write must have finished.
     pub fn take_write(&mut self) -> Write {
         let first_index = self.durability.take();
         self.write_from(first_index.unwrap_or(u64::MAX))
     }
 
-    /// Returns all that follows the pinned index, for a disk that has a snapshot of that state.
-    /// This replaces a write that has failed, and ends the pin.
+    /// Returns a write with all entries after the pinned index, and unpins that index. The disk
+    /// must have the snapshot for the index. This write supersedes an earlier one that failed.
     pub fn take_write_after_pin(&mut self) -> Write {
         self.durability.take();
         let index = self.durability.unpin().expect("a snapshot for the disk pins its index");
@@ -60,18 +63,19 @@ impl<M: StateMachine> RaftLog<M> {
         self.run_until_idle(machine, out);
     }
 
-    /// Whether the disk has every entry. Entries that are proposed before that wait for a further
-    /// write anyway, so the caller does better to collect them.
+    /// Whether every entry is on disk. Until then, new proposals would have to wait for the next
+    /// write anyway, so the caller should batch them.
     pub fn is_written(&self) -> bool {
         self.raft.raft.raft_log.persisted >= self.raft.store().last()
     }
 
-    /// Whether the node would have other members after a restart.
+    /// Whether an applied membership change isn't yet recorded as committed on disk, so that the
+    /// node would restart with the previous members.
     pub const fn is_change_unwritten(&self) -> bool {
         self.durability.is_change_unwritten()
     }
 
-    /// Sets how long the disk has not answered.
+    /// Sets how long the node has been waiting for its disk.
     pub const fn set_disk_delay(&mut self, delay: Duration) {
         self.durability.set_delay(delay);
     }
@@ -89,14 +93,15 @@ impl<M: StateMachine> RaftLog<M> {
                 && peers.any(|(_, progress)| progress.state == ProgressState::Snapshot)
     }
 
-    /// Describes the applied state, of which the caller makes a snapshot for its disk. Until the
-    /// pin ends, the later entries are kept, and no snapshot for a peer begins.
+    /// Pins the applied index so that the caller can write a snapshot to disk, and returns that
+    /// snapshot's metadata. While the index is pinned, later entries aren't compacted, and no
+    /// snapshot is started for a peer.
     pub fn pin(&mut self) -> SnapshotMeta {
         self.durability.pin(self.applied);
         self.applied_meta()
     }
 
-    /// Ends the pin of a snapshot that was given up.
+    /// Undoes [`RaftLog::pin`] after the caller has abandoned its snapshot.
     pub const fn unpin(&mut self) {
         self.durability.unpin();
     }
@@ -106,8 +111,8 @@ impl<M: StateMachine> RaftLog<M> {
         SnapshotMeta { index: self.applied, term, membership: self.membership.clone() }
     }
 
-    /// Whether the disk lacks the snapshot that was installed last. raft-rs panics if it is told
-    /// that the snapshot is applied, or if it starts an election.
+    /// Whether the last installed snapshot is not on disk yet. In that state, raft-rs panics if it
+    /// is told that the snapshot is applied, or if it starts an election.
     pub(super) fn is_installing(&self) -> bool {
         self.raft.raft.raft_log.persisted < self.applied
     }
@@ -118,12 +123,14 @@ impl<M: StateMachine> RaftLog<M> {
         }
     }
 
-    /// Whether the disk allows this node to become the leader.
+    /// Whether this node may start an election: its disk is neither stalled nor still writing an
+    /// installed snapshot.
     pub(super) fn may_campaign(&self) -> bool {
         !self.is_installing() && !self.durability.is_stalled()
     }
 
-    /// Counts a tick. Returns whether this node leads, and its disk keeps its clients waiting.
+    /// Returns whether this node is a leader whose disk has lagged behind a follower for too long,
+    /// which keeps clients waiting. Call this once per tick.
     pub(super) fn disk_lags(&mut self) -> bool {
         let raft = &self.raft.raft;
         let is_ahead = |id: &NodeId| {

@@ -33,12 +33,12 @@ impl<M: StateMachine> RaftLog<M> {
         self.compact();
     }
 
-    /// Stores what raft-rs has appended in memory, sends its messages, and applies what the disk
-    /// has. Entries are applied after raft-rs has advanced: if one of them removes this leader, it
-    /// can step down between two calls of raft-rs.
+    /// Stores new entries in the in-memory log, sends the messages of raft-rs, and applies the
+    /// committed entries that are on disk. Entries are applied only after the `Ready` has been
+    /// advanced, so that a leader which an entry removes can step down between calls to raft-rs.
     fn handle_ready(&mut self, machine: &mut M, out: &mut Output) {
-        // raft-rs remembers each `Ready` until the disk has it. Without this, the heartbeats of a
-        // node whose disk hangs would fill its memory.
+        // Take the messages directly, so that they don't need a `Ready`. raft-rs keeps a record of
+        // each `Ready` until it is persisted, so heartbeats would fill memory while the disk hangs.
         let messages = std::mem::take(&mut self.raft.raft.msgs);
         let committed = if self.raft.has_ready() { self.store(machine, out) } else { Vec::new() };
         self.send(messages, out);
@@ -52,7 +52,7 @@ impl<M: StateMachine> RaftLog<M> {
         }
     }
 
-    /// Takes the next `Ready` into the log in memory, and returns its committed entries.
+    /// Stores the next `Ready` in the in-memory log, and returns its committed entries.
     fn store(&mut self, machine: &mut M, out: &mut Output) -> Vec<Entry> {
         let mut ready = self.raft.ready();
         if ready.snapshot().get_metadata().index > 0 {
@@ -84,7 +84,7 @@ impl<M: StateMachine> RaftLog<M> {
                 continue;
             };
             if let Body::Heartbeat { unneeded, .. } = &mut message.body {
-                // 0 would mean that it is unknown.
+                // Send at least 1, because followers read 0 as "unknown".
                 *unneeded = self.needed_index().clamp(1, self.applied.max(1));
             }
             if self.role() == Role::Leader {
@@ -158,7 +158,8 @@ impl<M: StateMachine> RaftLog<M> {
     /// Starts a snapshot for peers whose next entries are no longer in the log.
     fn begin_snapshot(&mut self, machine: &mut M) {
         let peers = self.raft.mut_store().take_snapshot_requests();
-        // raft-rs asks again after the next reply to a heartbeat.
+        // Dropping the snapshot requests is safe: raft-rs repeats them after the next heartbeat
+        // reply.
         if peers.is_empty() || self.role() != Role::Leader || self.durability.pinned().is_some() {
             return;
         }
@@ -172,7 +173,7 @@ impl<M: StateMachine> RaftLog<M> {
         self.continue_snapshot(machine);
     }
 
-    /// Continues a snapshot. Sends it to the peers that wait for it when it is complete.
+    /// Does more work on the snapshot in progress, and sends it to the waiting peers once complete.
     pub(super) fn continue_snapshot(&mut self, machine: &mut M) {
         if !self.snapshots.is_making() {
             return;
@@ -197,15 +198,16 @@ impl<M: StateMachine> RaftLog<M> {
         self.raft.mut_store().set_snapshot(None);
     }
 
-    /// Ends a replacement that has been applied. Every leader does that, also one that was elected
-    /// during the replacement.
+    /// Proposes to leave the joint membership, and returns whether it did. Every leader does this,
+    /// including one that was elected in the middle of a replacement.
     fn leave_joint(&mut self) -> bool {
         self.membership.is_joint() && self.append_change(MembershipChange::LeaveJoint).is_ok()
     }
 
-    /// Replaces a voter by the learner of its slot once that has caught up. Compares log positions,
-    /// because the progress state is not reliable: raft-rs keeps probing a peer that replied before
-    /// its snapshot was reported as sent, until there is a new entry.
+    /// Once a learner has caught up, proposes that it replace the voter in its slot.
+    ///
+    /// This compares log positions, because the progress state is unreliable: if a peer replies
+    /// before its snapshot is reported as sent, raft-rs keeps probing it until the next entry.
     pub(super) fn promote_learner(&mut self) {
         if self.role() != Role::Leader || self.membership.is_joint() {
             return;
@@ -215,7 +217,7 @@ impl<M: StateMachine> RaftLog<M> {
         let ready = self.membership.learners.iter().copied().find(|id| {
             self.is_heard(*id)
                 && self.raft.raft.prs().get(id.get()).is_some_and(|progress| {
-                    // In a short log, a node without any entry lags by little.
+                    // If the log is short, even a learner with no entries would pass the lag check.
                     progress.matched > 0
                         && progress.state != ProgressState::Snapshot
                         && progress.matched + PROMOTION_LAG_ENTRIES_MAX >= last

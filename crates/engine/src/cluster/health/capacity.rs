@@ -1,6 +1,6 @@
-//! The memory of all nodes. Each node stores every lock, so the one with the least memory decides
-//! how many there can be. Only the leader refuses requests, before it proposes them: a command that
-//! is recorded takes effect on every node.
+//! Tracks the free memory of all nodes. Every node stores every lock, so the node with the least
+//! memory limits the number of locks. The leader has to refuse a request before proposing it,
+//! because a committed command takes effect on every node.
 
 use crate::cluster::log::replica::Replica;
 use crate::limits::{KEY_COUNT_ALWAYS, KEY_MEMORY_SIZE_BYTES, RECORD_MEMORY_SIZE_BYTES};
@@ -17,16 +17,17 @@ pub(crate) struct Capacity {
     reported: Vec<Option<Room>>,
 }
 
-/// The room for locks in a node's memory.
+/// A measurement of the memory that a node has available for new locks.
 #[derive(Clone, Copy, Debug)]
 struct Room {
     size_bytes: usize,
-    /// The load of the table at that time.
+    /// The size of the lock table ([`Replica::load_count`]) when the memory was measured.
     load: usize,
 }
 
 impl Room {
-    /// Whether the node has memory for so many more keys. It may have used some since its report.
+    /// Whether the node has memory for `key_count` more keys. `load` is the table's current size,
+    /// so that any growth since the measurement is counted too.
     fn fits(self, load: usize, key_count: usize) -> bool {
         let growth = load.saturating_sub(self.load) + key_count;
         growth.saturating_mul(KEY_MEMORY_SIZE_BYTES) <= self.size_bytes
@@ -47,16 +48,16 @@ impl Capacity {
         self.own_bytes = bytes_left;
     }
 
-    /// Notes the room for locks in another node's memory. Its `load` may lag behind that of this
-    /// node.
+    /// Records how much memory a peer has available for locks. `load` is the size of the peer's
+    /// lock table at the time, which may lag behind this node's table.
     pub(crate) fn record(&mut self, slot: u8, size_bytes: u64, load: Option<u64>, own: &Replica) {
         let size = |number| usize::try_from(number).unwrap_or(usize::MAX);
         let room = Room { size_bytes: size(size_bytes), load: load.map_or(own.load_count(), size) };
         self.reported[usize::from(slot)] = Some(room);
     }
 
-    /// The room for locks in this node's memory. A snapshot of them has to fit in too, and the log
-    /// for a node that is behind.
+    /// The memory that this node has available for new locks, after reserving enough for a snapshot
+    /// and for the log entries that a lagging peer may need.
     pub(crate) fn own_room_bytes(&self, log: Option<&RaftLog<Replica>>, own: &Replica) -> usize {
         let reserve = LOG_SIZE_BYTES_MAX.saturating_sub(log.map_or(0, RaftLog::log_size_bytes));
         let snapshot = own.load_count().saturating_mul(RECORD_MEMORY_SIZE_BYTES);

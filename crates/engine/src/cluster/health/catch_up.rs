@@ -1,25 +1,26 @@
-//! How a restarted node finds out that it has applied the entries that it missed. Cluster protocol,
-//! "Catching up".
+//! How a restarted node finds out that it has applied the entries that it missed. See "Catching up"
+//! in the cluster protocol.
 //!
-//! Raft doesn't tell it: a heartbeat's commit index stops at the end of the follower's own log. So
-//! the node reports an orphan that never held a lock, and the leader records a reclaim for it. Once
-//! the node has applied that entry, it also has all earlier ones.
+//! Raft doesn't provide this, because a heartbeat's commit index is capped at the end of the
+//! follower's own log. So the node reports a dummy orphaned request, for which the leader logs a
+//! `Reclaim` command. Once the node has applied that entry, it also has all earlier ones.
 
 use crate::cluster::log::orphans::Orphans;
 use crate::peer::message::Orphan;
 use std::time::Duration;
 use ticketing_lock_core::{Instant, Owner, SessionId};
 
-/// The cluster keeps writing during a round. If the round took longer than this, those entries may
-/// be many, so another round waits for them.
+/// If a catch-up round takes longer than this, another round follows, because the cluster may have
+/// written many more entries in the meantime.
 const LAST_ROUND_TIME_MAX: Duration = Duration::from_millis(500);
-/// With a distant leader or a slow disk, no round is quick.
+/// The limit on catch-up rounds. With a distant leader or a slow disk, none would be quick enough.
 const ROUND_COUNT_MAX: u64 = 5;
 
 /// One round of catching up.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct CatchUp {
-    /// Tells this process's entries from those of earlier processes and of other nodes.
+    /// Distinguishes this process's catch-up entries from those of earlier processes and other
+    /// nodes.
     incarnation: u64,
     /// Counts from 1.
     round: u64,
@@ -31,7 +32,8 @@ impl CatchUp {
         Self { incarnation, round: 1, began: now }
     }
 
-    /// The orphan to report in this round. No grant has its token.
+    /// The dummy orphan to report in this round. Its token matches no grant, so reclaiming it is
+    /// harmless.
     pub(crate) const fn orphan(self) -> Orphan {
         let session = SessionId::from_u64(self.incarnation);
         Orphan { owner: Owner { session, request_id: self.round }, token: u64::MAX }

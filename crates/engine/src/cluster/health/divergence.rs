@@ -1,8 +1,8 @@
-//! Finds out whose state is wrong, by a defect or by broken memory.
+//! Detects nodes whose state has diverged, because of a bug or faulty memory.
 //!
 //! All nodes compute a checksum of their state at the same log indices and report it to each other.
-//! A node stops if a majority of the voters agrees on another checksum. So a wrong state never
-//! stops more than a minority, whichever node has it.
+//! A node stops if a majority of the voters agrees on a checksum that differs from its own. So
+//! divergence never stops more than a minority, whichever node is affected.
 
 use crate::peer::message::Checksum;
 use std::collections::{BTreeMap, VecDeque};
@@ -16,7 +16,7 @@ const CHECKSUMS_KEPT: usize = 64;
 pub(crate) struct Checksums(BTreeMap<NodeId, VecDeque<Checksum>>);
 
 impl Checksums {
-    /// Adds a node's checksum, unless it is repeated.
+    /// Adds a node's checksum, unless one for the same or a later index is already known.
     pub(crate) fn add(&mut self, node: NodeId, checksum: Checksum) {
         let of_node = self.0.entry(node).or_default();
         if of_node.back().is_some_and(|last| last.index >= checksum.index) {
@@ -32,8 +32,8 @@ impl Checksums {
         self.0.get(&node)?.back().copied()
     }
 
-    /// Whether a majority of the voters agrees on another checksum than the node's at this index.
-    /// During a replacement, the old and the new voters have to agree.
+    /// Whether a majority of the voters agrees on a checksum at `index` that differs from `node`'s.
+    /// During a replacement, this takes a majority of both the old and the new voters.
     pub(crate) fn is_outvoted(&self, node: NodeId, index: u64, members: &Membership) -> bool {
         let Some(own) = self.at(node, index) else { return false };
         let agree = |voters: &[NodeId], history| {

@@ -1,12 +1,13 @@
-//! A drain: the cluster grants nothing new, so that it can be stopped without a lock being held.
+//! During a drain, the cluster grants no new locks, so that it can be stopped with none held.
 //!
-//! The log has no entry for it, or nodes could not go back to an earlier release. Each node keeps
-//! the operator's last order in memory, repeats it in its reports, and takes over a later one. A
-//! draining node names the order first on every new link, so a restarted node drains before it gets
-//! that node's vote. `drain_request.rs` says where orders come from.
+//! Drains aren't recorded in the log, because a new kind of entry would prevent downgrades.
+//! Instead, each node keeps the latest *order* to start or cancel a drain in memory, repeats it in
+//! its reports, and adopts any newer order. A draining node sends its order at the start of every
+//! link, so a restarted peer starts draining before it can get that node's vote. `drain_request.rs`
+//! explains how orders are issued.
 //!
-//! Every acquire is admitted by some node that does not drain yet. So no lock is held once each
-//! node has been *idle* since it began to drain, with all its entries applied and an empty table.
+//! Only a node that isn't draining yet can admit an acquire. So no lock can be held once every node
+//! has been *idle* during the drain, with all its entries applied and an empty lock table.
 
 use crate::cluster::log::old_leases::OldLeases;
 use crate::cluster::membership::slots::Slots;
@@ -19,7 +20,7 @@ use ticketing_lock_core::Instant;
 #[derive(Debug)]
 pub(crate) struct Drain {
     own: DrainReport,
-    /// The last regular report of each slot, and its time.
+    /// The drain state in each slot's last periodic report, and when that report arrived.
     others: Vec<Option<(Option<DrainReport>, Instant)>>,
     slot: u8,
 }
@@ -27,12 +28,13 @@ pub(crate) struct Drain {
 /// What a drain still waits for.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum DrainWait {
-    /// These nodes do not answer, do not drain yet, or have requests under way.
+    /// The slots whose nodes aren't responding, aren't draining yet, or have requests in progress.
     Confirmation(Vec<u8>),
-    /// So many locks are held.
+    /// The number of locks that are still held.
     Locks(usize),
     OldLeases(OldLeases),
-    /// These nodes would go on granting if they led.
+    /// The slots whose release is too old to drain, and which would keep granting locks as the
+    /// leader.
     OldRelease(Vec<u8>),
     /// Requests that were admitted before the drain.
     Requests,
@@ -56,7 +58,7 @@ impl Drain {
         self.own.order
     }
 
-    /// Takes over an order, unless it knows that one or a later one. Returns whether it did.
+    /// Adopts a drain order if it is newer than the current one. Returns whether it did.
     pub(crate) fn follow(&mut self, order: DrainOrder) -> bool {
         let is_later = order > self.own.order;
         if is_later {
@@ -65,27 +67,28 @@ impl Drain {
         is_later
     }
 
-    /// Notes that all entries of this node are applied, and that its table is empty.
+    /// Records that this node has applied all its entries, and that its lock table is empty.
     pub(crate) const fn record_idle(&mut self) {
         self.own.was_idle = self.is_on();
     }
 
-    /// Notes a regular report. That of release 0.1.1 or an earlier one says nothing about drains.
+    /// Records the drain state from a peer's periodic report. `report` is `None` for releases up to
+    /// 0.1.1, which don't support drains.
     pub(crate) fn record(&mut self, slot: u8, report: Option<DrainReport>, now: Instant) {
         self.others[usize::from(slot)] = Some((report, now));
     }
 
-    /// Forgets what a slot has said, because it may have another process now.
+    /// Forgets a slot's last report, because a different process may be running there now.
     pub(crate) fn forget(&mut self, slot: u8) {
         self.others[usize::from(slot)] = None;
     }
 
-    /// Whether the slot has a node that knows no drains.
+    /// Whether the slot's node runs a release that doesn't support drains.
     pub(crate) fn is_old(&self, slot: u8) -> bool {
         matches!(self.others[usize::from(slot)], Some((None, _)))
     }
 
-    /// Whether some node has release 0.1.2 or an earlier one.
+    /// Whether any peer runs release 0.1.2 or earlier, and so reports no term with its drain state.
     pub(crate) fn has_nodes_without_terms(&self) -> bool {
         self.others
             .iter()
@@ -93,7 +96,8 @@ impl Drain {
             .any(|(report, _)| report.is_none_or(|report| report.term.is_none()))
     }
 
-    /// Whether the slot has reported this node's order. A node that cannot drain needs no cancel.
+    /// Whether the slot has reported the same drain order as this node. A node that doesn't support
+    /// drains counts as agreeing with a cancellation.
     pub(crate) fn is_shared_by(&self, slot: u8) -> bool {
         self.others[usize::from(slot)].is_some_and(|(report, _)| {
             report.map_or(!self.is_on(), |report| report.order == self.order())
@@ -107,7 +111,8 @@ impl Drain {
         counts(&leader) && slots.filter(counts).count() > self.others.len() / 2
     }
 
-    /// What is left once this node's table is empty.
+    /// What the drain is still waiting for, given that this node has no locks left. `None` if the
+    /// drain is complete.
     pub(crate) fn wait(&self, now: Instant) -> Option<DrainWait> {
         let has_confirmed = |heard: &Option<(Option<DrainReport>, Instant)>| {
             heard.is_some_and(|(report, at)| {

@@ -1,9 +1,10 @@
 //! Finds the clients that reach this follower but not the leader.
 //!
-//! The leader cannot miss them while it serves others. Nor does the number of redirects show them,
-//! because a healthy client may send thousands of requests before its connection to the leader is
-//! open. But only a client that is cut off keeps coming back. This is for operators alone: it moves
-//! no leader, and makes no node unhealthy.
+//! The leader doesn't notice their absence while it is serving other clients. Counting redirects
+//! doesn't reveal them either, because a healthy client may send thousands of requests before its
+//! connection to the leader is open. But only a client that is cut off keeps coming back.
+//!
+//! The result is only a warning for operators: it never changes the leader or a node's health.
 
 use crate::limits::{
     CUT_OFF_WARNING_TIME, REDIRECT_PAUSE_MAX, REDIRECT_ROUND_COUNT_MIN, REDIRECT_ROUND_TIME,
@@ -17,17 +18,19 @@ use ticketing_lock_core::{Instant, SessionId};
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CutOffClient {
     pub client: ClientInfo,
-    /// The leader that it did not reach. Another node may lead by now.
+    /// The leader that the client failed to reach. Another node may be the leader by now.
     pub leader_slot: u8,
 }
 
 #[derive(Debug, Default)]
 pub(crate) struct Redirects {
-    /// By the index of the session. Cleared when the leader changes.
+    /// Each session's current run of redirects, indexed by session index. Cleared when the leader
+    /// changes.
     streaks: Vec<Option<Streak>>,
-    /// The client of the last long streak, and until when it is named.
+    /// The last client that was found to be cut off, and when the warning about it expires.
     latest: Option<(CutOffClient, Instant)>,
-    /// A long streak begins again, so this grows for as long as a client is cut off.
+    /// How many streaks of redirects have lasted long enough for a warning. A streak then restarts,
+    /// so this keeps growing while a client is cut off.
     long_count: u64,
 }
 
@@ -37,13 +40,14 @@ struct Streak {
     session: SessionId,
     first_at: Instant,
     last_at: Instant,
-    /// When the latest round began. Redirects that follow it closely belong to it.
+    /// When the latest round of redirects began. Redirects within [`REDIRECT_ROUND_TIME`] of this
+    /// time count as one round.
     round_at: Instant,
     round_count: u32,
 }
 
 impl Redirects {
-    /// Notes that a request was redirected to a leader that would have served it.
+    /// Records that a request was redirected to a leader that would have served it.
     pub(crate) fn record(
         &mut self,
         session: SessionId,
@@ -72,7 +76,7 @@ impl Redirects {
         self.streaks.clear();
     }
 
-    /// The last client that was cut off, if one was lately.
+    /// The last client that was cut off from the leader, unless that warning has expired.
     pub(crate) fn cut_off(&self, now: Instant) -> Option<&CutOffClient> {
         self.latest.as_ref().filter(|(_, until)| now < *until).map(|(client, _)| client)
     }
@@ -87,7 +91,8 @@ impl Streak {
         Self { session, first_at: now, last_at: now, round_at: now, round_count: 1 }
     }
 
-    /// A new connection may have the index of one that has closed.
+    /// Whether a redirect at `now` belongs to this streak. The full session id is compared, because
+    /// a new connection may reuse the index of a closed one.
     fn continues(&self, session: SessionId, now: Instant) -> bool {
         self.session == session && self.last_at.until(now) < REDIRECT_PAUSE_MAX
     }

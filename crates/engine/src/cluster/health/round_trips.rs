@@ -1,11 +1,10 @@
-//! How long a message to another node and its answer take. The timeouts of elections follow it,
-//! and so does the choice of the leader.
+//! Tracks the round-trip times to peers, which affect election timeouts and the choice of leader.
 
 use std::time::Duration;
 use ticketing_raft_log::limits::SLOT_COUNT_MAX;
 
-/// Number of measurements in which the shortest one counts, so that a busy or paused process does
-/// not make its way look longer.
+/// How many recent measurements are kept per peer. The shortest one is used, so that a busy or
+/// paused process doesn't seem further away than it is.
 const MEASUREMENT_COUNT: usize = 8;
 
 /// The latest measurements of each slot.
@@ -38,13 +37,14 @@ impl RoundTrips {
         *best = Some(best.map_or(measured, |best| best.min(measured)));
     }
 
-    /// Notes a new link, which may take another way.
+    /// Forgets a slot's best round-trip time, because a new link may take a different route.
     pub(crate) fn reset_best(&mut self, slot: u8) {
         self.0[usize::from(slot)].best = None;
     }
 
-    /// The time to the nearest of these other slots that make a majority with this node. A busy
-    /// node measures its own queues, so it goes by the best times that the links have had.
+    /// The round-trip time to the nearest majority, made up of this node and peers from `slots`. A
+    /// busy node's measurements include its own queueing delay, so it uses each link's best time
+    /// ever.
     pub(crate) fn to_majority(
         &self,
         slots: impl Iterator<Item = u8>,
@@ -59,7 +59,7 @@ impl RoundTrips {
         times[..self.0.len() / 2].last().copied().filter(|time| *time < Duration::MAX)
     }
 
-    /// The time to the farthest node. Zero until it is known.
+    /// The round-trip time to the farthest peer, or zero if nothing has been measured yet.
     pub(crate) fn longest(&self) -> Duration {
         self.0.iter().filter_map(Measurements::recent).max().unwrap_or_default()
     }

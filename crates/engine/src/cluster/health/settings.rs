@@ -1,12 +1,13 @@
-//! Carries the numbers by which nodes compare their settings. The server gives them their meaning.
+//! The values that nodes exchange to compare their settings. Only the server crate interprets them.
 
-/// The numbers of this node, and those that the others have reported last.
+/// The settings of this node and its peers, encoded as one number per setting.
 #[derive(Clone, Debug, Default)]
 pub struct ComparedSettings {
     pub own: Vec<u32>,
-    /// By slot. Empty for this node, for one without a link, and for one of an earlier release.
+    /// The values that each peer last reported, indexed by slot. Empty for this node, for peers
+    /// without a link, and for releases that don't report their settings.
     pub others: Vec<Vec<u32>>,
-    /// For each position, whether its setting makes a difference to clients.
+    /// Whether each setting affects clients, in the same order as `own`.
     pub client_facing: Vec<bool>,
 }
 

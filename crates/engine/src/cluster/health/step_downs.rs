@@ -1,17 +1,18 @@
-//! Why a leader steps down by itself, for its log and its metrics.
+//! The reasons for a leader's automatic step-downs, for log messages and metrics.
 
 use std::fmt;
 use std::time::Duration;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Reason {
-    /// Followers redirect clients, and none of them arrives.
+    /// Followers are redirecting clients, but none of those clients reaches the leader.
     Unreachable,
-    /// A follower would commit clearly faster. `better` is the sum of its two times.
+    /// A follower would commit clearly faster. `sync` and `round_trip` are this leader's times, and
+    /// `better` is the sum of both on the fastest eligible follower.
     Slow { sync: Duration, round_trip: Duration, better: Duration },
 }
 
-/// The hand-overs that this process has begun by itself.
+/// Counts the automatic step-downs that this process has started.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct StepDowns {
     pub unreachable_count: u64,

@@ -1,4 +1,4 @@
-//! What clients have done at this node lately, from the counters of its sessions.
+//! Tracks recent client activity on this node, using the sessions' counters.
 
 use crate::limits::BUSY_INPUT_SIZE_BYTES;
 use crate::requests::counters::Unavailable;
@@ -20,7 +20,7 @@ pub(crate) struct Traffic {
 
 impl Traffic {
     /// Returns whether a client has connected or sent anything since the last call. An open
-    /// connection proves nothing, because it may have been cut in silence.
+    /// connection alone proves nothing, because it may have been dropped silently.
     pub(crate) fn observe(&mut self, sessions: &Sessions) -> bool {
         let Sessions { input_size_bytes, unavailable, .. } = *sessions;
         let is_reached = input_size_bytes > self.latest.input_size_bytes;
@@ -29,7 +29,8 @@ impl Traffic {
         is_reached
     }
 
-    /// Ends the period of a report. Returns the requests that were sent away in it.
+    /// Ends a reporting period. Returns how many requests were redirected or refused as unavailable
+    /// during that period.
     pub(crate) fn end_period(&mut self) -> Unavailable {
         let before = std::mem::replace(&mut self.reported, self.latest);
         let size_bytes = self.latest.input_size_bytes - before.input_size_bytes;

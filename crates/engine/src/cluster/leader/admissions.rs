@@ -1,4 +1,4 @@
-//! The processes that a leader admits to their slots.
+//! Tracks the joining processes that a leader is admitting to the cluster.
 
 use crate::cluster::log::replica::Replica;
 use std::collections::BTreeMap;
@@ -8,7 +8,7 @@ use ticketing_raft_log::{
 
 #[derive(Debug, Default)]
 pub(crate) struct Admissions {
-    /// Processes whose admission is proposed: slot and incarnation.
+    /// The slot and incarnation of each process whose admission has been proposed.
     proposed: BTreeMap<ProposalId, (u8, u64)>,
     /// Processes admitted in this term, by incarnation.
     admitted: BTreeMap<u64, NodeId>,
@@ -24,7 +24,8 @@ impl Admissions {
         self.admitted.get(&incarnation).copied()
     }
 
-    /// Proposes the next step to give a process its slot, if that is free.
+    /// Proposes the next membership change towards admitting a process, unless its slot still has
+    /// an active member.
     pub(crate) fn propose(
         &mut self,
         slot: u8,
@@ -45,8 +46,8 @@ impl Admissions {
         }
     }
 
-    /// Notes the change that a proposal has made. Returns the process that it has admitted, and its
-    /// node id.
+    /// Records the outcome of a proposal; `change` is `None` if it was refused. If it admitted a
+    /// process, returns that process's incarnation and node id.
     pub(crate) fn decide(
         &mut self,
         proposal: ProposalId,

@@ -1,26 +1,30 @@
-//! The memory of a leader's entries. The log drops them in the order in which they were made, so
-//! they are built in blocks that are used again. With an allocation for each entry, musl would
-//! return its pages to the system and fault them in again all the time.
+//! Allocates a leader's log entries from reusable blocks, which works because the log drops entries
+//! in the order in which they were created. With one allocation per entry, musl would keep
+//! returning pages to the system and faulting them in again.
 
 use bytes::{Bytes, BytesMut};
 use std::collections::VecDeque;
 
 const BLOCK_SIZE_BYTES: usize = 512 * 1024;
-/// From this size on, an entry may reach the end of its block. This bounds what is unused there.
+/// Entries below this size always fit in their block, while larger ones may overflow it. This
+/// bounds the space wasted at the end of a block.
 pub(super) const LARGE_SIZE_BYTES: usize = 60 * 1024;
-/// Room for one more operation. The largest takes 2 KiB.
+/// The free space needed to append one more operation. The largest operation takes 2 KiB.
 const ROOM_SIZE_BYTES_MIN: usize = 4 * 1024;
-/// No entry begins in a smaller rest of a block.
+/// If less than this is left of a block, the next entry starts in a new block.
 const REST_SIZE_BYTES_MIN: usize = LARGE_SIZE_BYTES + ROOM_SIZE_BYTES_MIN;
-/// So many blocks whose entries are gone are kept, because the size of the log varies.
+/// How many unused blocks are kept for reuse, because the size of the log fluctuates.
 const SPARE_BLOCK_COUNT: usize = 2;
 
-/// The caller has the entry under construction, which it got from [`EntryMemory::block`].
+/// A pool of blocks for log entries. The caller owns the buffer of the entry being built, which it
+/// first gets from [`EntryMemory::block`].
 #[derive(Debug, Default)]
 pub(super) struct EntryMemory {
-    /// What is left of each full block, oldest first.
+    /// The unused tail of each full block, oldest first. The block is reclaimed through this
+    /// handle.
     full: VecDeque<BytesMut>,
-    /// The buffer for an entry that does not fit, or the rest of the block while one is in it.
+    /// The buffer for an entry that outgrows its block. While the caller is using that buffer, this
+    /// field holds the rest of the block instead.
     overflow: BytesMut,
     is_in_overflow: bool,
 }
@@ -32,7 +36,8 @@ impl EntryMemory {
         oldest.flatten().unwrap_or_else(|| BytesMut::with_capacity(BLOCK_SIZE_BYTES))
     }
 
-    /// Lets an entry grow beyond [`LARGE_SIZE_BYTES`]. It leaves its block when that is full.
+    /// Lets an entry grow beyond [`LARGE_SIZE_BYTES`], by moving it to the overflow buffer if its
+    /// block is full.
     pub(super) fn enlarge(&mut self, entry: &mut BytesMut) {
         let is_full = entry.capacity() - entry.len() < ROOM_SIZE_BYTES_MIN;
         if is_full && !std::mem::replace(&mut self.is_in_overflow, true) {
@@ -41,10 +46,11 @@ impl EntryMemory {
         }
     }
 
-    /// Takes a complete entry out, and leaves empty memory for the next one.
+    /// Splits off the finished entry, and leaves `entry` as an empty buffer for the next one.
     pub(super) fn cut(&mut self, entry: &mut BytesMut) -> Bytes {
         if std::mem::take(&mut self.is_in_overflow) {
-            // The log keeps it for long, and counts its size but no spare capacity.
+            // Copy the entry to an allocation of its exact size. The log may keep it for a long
+            // time, and doesn't account for spare capacity.
             let exact = Bytes::copy_from_slice(entry);
             self.swap(entry);
             return exact;
@@ -70,7 +76,8 @@ impl EntryMemory {
     }
 }
 
-/// Whether no entry is left in the block. Then it is whole again.
+/// Returns whether all entries in the block have been dropped, and if so reclaims its full
+/// capacity.
 fn is_unused(block: &mut BytesMut) -> bool {
     block.try_reclaim(BLOCK_SIZE_BYTES)
 }

@@ -1,4 +1,4 @@
-//! The leader hands its leadership over: before a planned stop, or to go on as a follower.
+//! Hands leadership over to another node, either before a planned stop or to step down.
 
 use crate::limits::HAND_OVER_TIME_MAX;
 use crate::requests::sessions::Sessions;
@@ -10,17 +10,18 @@ use ticketing_wire_codec::{Reply, RequestId, Slot};
 /// The progress of a hand-over.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) enum Stage {
-    /// None was requested, or the node has stepped down.
+    /// No hand-over is in progress.
     #[default]
     Inactive,
-    /// The node stops but does not lead. If it becomes leader after all, it hands leadership on,
-    /// but only once: nodes that all stop would pass it around for ever.
+    /// The node is stopping as a follower. If it is elected anyway, it hands leadership over, but
+    /// only once. Otherwise nodes that are all stopping would pass it around for ever.
     Following,
-    /// No request is admitted any more. Entries that were proposed are awaited.
+    /// The leader admits no new requests, and is waiting for its pending entries to be applied.
     Draining,
-    /// The removal of all waiters is proposed.
+    /// The leader is waiting for the entry that removes all waiters to be applied.
     Clearing,
-    /// All is applied. The best successor has until then to acknowledge the last entry.
+    /// All entries are applied. The preferred successor has until this deadline to acknowledge the
+    /// last one.
     Choosing(Instant),
     /// The leadership transfer is under way.
     Transferring,
@@ -32,9 +33,10 @@ pub(crate) enum Stage {
 pub(crate) struct HandOver {
     stage: Stage,
     until: Instant,
-    /// Whether the node goes on afterwards.
+    /// Whether the node will keep running after the hand-over, rather than stop.
     is_stepping_down: bool,
-    /// Waiters that the stop has removed. They are redirected once the next leader is known.
+    /// The waiters that the hand-over has removed. They are redirected once the next leader is
+    /// known.
     waiters: BTreeMap<SessionId, Vec<RequestId>>,
 }
 
@@ -47,7 +49,7 @@ impl HandOver {
         self.is_stepping_down
     }
 
-    /// Begins a hand-over after which the node goes on, unless one is under way.
+    /// Starts a hand-over after which the node keeps running. Does nothing if one is in progress.
     pub(crate) fn step_down(&mut self, now: Instant) {
         if self.stage == Stage::Inactive {
             self.begin(true, now);
@@ -55,7 +57,8 @@ impl HandOver {
         }
     }
 
-    /// Returns whether a step-down ends now, with or without a successor. Waiters may be left.
+    /// Ends a step-down that has completed or timed out, and returns whether it did. The caller
+    /// must then redirect any remaining waiters.
     pub(crate) fn end_step_down(&mut self, now: Instant) -> bool {
         let ends = self.is_stepping_down && self.is_finished(now);
         if ends {
@@ -65,7 +68,7 @@ impl HandOver {
         ends
     }
 
-    /// Begins a planned stop. It takes over a step-down that is under way.
+    /// Starts the hand-over for a planned stop. A step-down in progress becomes that hand-over.
     pub(crate) fn begin(&mut self, is_leader: bool, now: Instant) {
         let has_stepped_down =
             std::mem::take(&mut self.is_stepping_down) && self.stage == Stage::Done;
@@ -75,23 +78,25 @@ impl HandOver {
         }
     }
 
-    /// Notes that the node has become the leader.
+    /// Records that this node has become the leader. If it is stopping, it starts to hand over.
     pub(crate) fn record_leadership(&mut self) {
         if self.stage == Stage::Following {
             self.stage = Stage::Draining;
         }
     }
 
-    /// Whether the stop can proceed: this node does not lead, and the waiters that it removed were
-    /// redirected or the time for that is over.
+    /// Whether the hand-over is over: either this node isn't the leader and has redirected the
+    /// waiters that it removed, or time has run out.
     pub(crate) fn is_finished(&self, now: Instant) -> bool {
         let is_told = self.waiters.is_empty() || now >= self.until;
         matches!(self.stage, Stage::Following | Stage::Done) && is_told
     }
 
-    /// Returns the stage that begins now, if one does. `is_quiet` says whether all own entries are
-    /// applied, and is `None` unless the node leads. `patience` is how long a better successor is
-    /// worth waiting for, if one is behind.
+    /// Moves to the next stage if possible, and returns that stage.
+    ///
+    /// `is_quiet` is whether all of this leader's entries are applied, or `None` if the node isn't
+    /// the leader. `patience` is how long to wait for the preferred successor, or `None` if it
+    /// isn't behind.
     pub(crate) fn advance(
         &mut self,
         is_quiet: Option<bool>,
@@ -104,7 +109,7 @@ impl HandOver {
             _ if is_quiet.is_none() || now >= self.until => Stage::Done,
             (Stage::Draining, Some(true)) => Stage::Clearing,
             (Stage::Clearing, Some(true)) => match patience {
-                // The transfer itself needs time too.
+                // Leave at least half of the remaining time for the transfer itself.
                 Some(time) => Stage::Choosing(now.after(time.min(now.until(self.until) / 2))),
                 None => Stage::Transferring,
             },

@@ -1,4 +1,4 @@
-//! What a node has only while it leads.
+//! The state that a node keeps only while it is the leader.
 
 use super::admissions::Admissions;
 use super::lease_demand::LeaseDemand;
@@ -14,14 +14,16 @@ use ticketing_lock_core::{Command, Instant, Owner, SessionId};
 use ticketing_raft_log::ProposalId;
 use ticketing_wire_codec::{Reply, Slot};
 
-/// Created when a term of this node begins, and dropped when it ends.
+/// A leader's state for one term. Created when this node is elected, and dropped when it stops
+/// leading.
 #[derive(Debug, Default)]
 pub(crate) struct Leadership {
     proposals: Proposals,
     unanswered: Unanswered,
     admissions: Admissions,
     lease_demand: LeaseDemand,
-    /// The last session with each index whose client this leader has recorded.
+    /// For each session index, the last session whose client address this leader has put in the
+    /// log.
     recorded_clients: Vec<Option<SessionId>>,
     has_applied_own_entry: bool,
     has_raised_token_floor: bool,
@@ -75,11 +77,12 @@ impl Leadership {
     ) {
         self.proposals.applied(proposal, commits, now);
         self.has_applied_own_entry = true;
-        // Every command of a request has an event. Otherwise it would hold back all later replies.
+        // Once all entries are applied, every request must have produced an event. A request
+        // without one would block all later replies.
         debug_assert!(self.proposals.count() > 0 || self.unanswered.is_decided());
     }
 
-    /// Returns `true` the first time.
+    /// Returns `true` only on the first call, so that the token floor is raised once per term.
     pub(crate) const fn take_token_floor_raise(&mut self) -> bool {
         !std::mem::replace(&mut self.has_raised_token_floor, true)
     }
@@ -93,9 +96,9 @@ impl Leadership {
         self.proposed_version = proposed;
     }
 
-    /// Proposes the address of a session's client before its first acquire of the term, so that
-    /// every node can name the holder of a lock. Replicas may have forgotten it since an earlier
-    /// term, because other leaders use the same indices.
+    /// Replicates a client's address before its session's first acquire of the term, so that every
+    /// node can show who holds a lock. This is repeated in each term, because other leaders use the
+    /// same session indices, and may have overwritten the address on the replicas.
     #[inline]
     pub(crate) fn record_client(&mut self, sessions: &Sessions, session: SessionId) {
         if self.recorded_clients.get(session.index() as usize) != Some(&Some(session)) {
@@ -115,8 +118,9 @@ impl Leadership {
         }
     }
 
-    /// Answers every open request. One that was not proposed has no effect, so its client is
-    /// redirected. Any other may have taken effect or still may.
+    /// Ends the leadership and answers every outstanding request. Requests that were never proposed
+    /// have had no effect, so they are redirected. The rest get `Indeterminate`, because they may
+    /// have taken effect, or may yet.
     pub(crate) fn end(self, sessions: &mut Sessions, leader: Option<Slot>, orphans: &mut Orphans) {
         let mut remaining = self.unanswered.into_remaining();
         for entry in self.proposals.unproposed() {
@@ -128,7 +132,8 @@ impl Leadership {
             });
         }
 
-        // The connections of these acquires have ended, so no client learns who has the lock.
+        // An in-flight acquire whose connection has closed may still be granted without its client
+        // knowing, so record it as an orphan.
         for entry in self.proposals.undecided() {
             each_owner(entry, |owner, kind| {
                 if kind == Kind::Acquire && !remaining.has_acquire(owner) {

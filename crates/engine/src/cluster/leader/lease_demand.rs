@@ -1,22 +1,24 @@
-//! What nodes of protocol version 4 need to know about leases. Cluster protocol, "Versions".
+//! Compatibility with nodes of protocol version 4, which record lease lengths on disk instead of a
+//! log. See "Beside nodes of version 4" in the cluster protocol.
 //!
-//! After a crash they bootstrap a further epoch, and wait for the longest lease that a majority of
-//! their directories has recorded. So a leader among them demands the longest possible one, and
-//! serves once a majority has confirmed that. A node with a log offers no such record, so it can
-//! confirm every demand at once.
+//! After a crash, such nodes bootstrap a new epoch, and wait for the longest lease that a majority
+//! of their directories has recorded. A newer leader therefore *demands* that they record the
+//! longest possible lease, and serves clients only once a majority has confirmed this. A node with
+//! a durable log never offers such a record, so it can confirm every demand at once.
 
 use crate::peer::message::LeaseLimit;
 use ticketing_lock_core::limits::LEASE_SECONDS_MAX;
 use ticketing_raft_log::Membership;
 
-/// The other slots that have confirmed this leader's demand, one bit for each.
+/// A bit set of the peers' slots that have confirmed recording the longest possible lease.
 #[derive(Debug, Default)]
 pub(crate) struct LeaseDemand {
     confirmed_slots: u8,
 }
 
 impl LeaseDemand {
-    /// It names no processes, so no directory may ever record less because of it.
+    /// Builds the demand to record the longest possible lease. `joined` is 0, which identifies no
+    /// processes, so the demand can never allow a node to record a shorter lease.
     pub(crate) const fn of_term(term: u64) -> LeaseLimit {
         LeaseLimit { term, number: 1, seconds: LEASE_SECONDS_MAX, joined: 0 }
     }
@@ -27,14 +29,14 @@ impl LeaseDemand {
         }
     }
 
-    /// Whether a majority with this leader has confirmed it.
+    /// Whether a majority, counting this leader, has confirmed the demand.
     pub(crate) const fn is_confirmed(&self, slot_count: u8) -> bool {
         self.confirmed_slots.count_ones() >= slot_count as u32 / 2
     }
 }
 
-/// The answer to a demand. It identifies the processes that have joined, which a leader of version
-/// 4 waits for before it admits one.
+/// Builds the confirmation of a lease demand. Its `joined` field identifies the processes that have
+/// joined so far. A leader of protocol version 4 waits for that value before it admits a process.
 pub(crate) fn confirmation(demand: LeaseLimit, group: u64, members: &Membership) -> LeaseLimit {
     let count: u64 = members.generations.iter().map(|generation| u64::from(*generation)).sum();
     LeaseLimit { joined: group.wrapping_add(count), ..demand }

@@ -1,4 +1,4 @@
-//! What exists only while a node leads, the hand-over, and the policy that asks for one.
+//! Leader-only state, leadership hand-overs, and the policy that decides when to step down.
 
 pub(crate) mod admissions;
 mod entry_memory;

@@ -1,8 +1,8 @@
-//! Decides when a leader steps down by itself, and which node succeeds it in any hand-over.
+//! Decides when a leader steps down automatically, and which node succeeds it in any hand-over.
 //!
-//! A needless move is worse than a late one. So a leader is judged by the best that it has
-//! measured, and a follower by what it has to expect. No decision here affects safety: a hand-over
-//! is an election like any other. Cluster design, "Choosing the leader".
+//! An unnecessary change of leader is worse than a late one, so the leader is judged by its best
+//! measurements, and followers by more pessimistic ones. Nothing here affects safety, because a
+//! hand-over is an ordinary election. See "Choosing the leader" in the cluster design.
 
 use crate::cluster::disk::journal::Journal;
 use crate::cluster::health::round_trips::RoundTrips;
@@ -23,14 +23,14 @@ use ticketing_raft_log::limits::SLOT_COUNT_MAX;
 #[derive(Clone, Copy, Debug)]
 struct Peer {
     slot: u8,
-    /// `None` from an earlier release.
+    /// How well the peer would lead. `None` if its release is too old to report this.
     fitness: Option<Fitness>,
     is_disk_failing: bool,
     has_other_settings: bool,
     reported_at: Instant,
 }
 
-/// The sources of this node's own times.
+/// Where to read this node's disk sync times and network round-trip times.
 #[derive(Clone, Copy)]
 pub(crate) struct Gauges<'a> {
     pub(crate) journal: Option<&'a Journal>,
@@ -39,33 +39,35 @@ pub(crate) struct Gauges<'a> {
 
 #[derive(Debug, Default)]
 pub(crate) struct Policy {
-    /// Set at the start if the operator has turned step-downs off. Successors are still ranked.
+    /// Whether the operator has disabled automatic step-downs. Successors are still ranked.
     is_off: bool,
-    /// Updated in every tick, in any role.
+    /// Recent client activity. Updated on every tick, whether or not this node is the leader.
     traffic: Traffic,
-    /// By slot. Set by each report of a member, and cleared when its link closes.
+    /// Each peer's latest periodic report, indexed by slot. Cleared when the link opens or closes.
     peers: [Option<Peer>; SLOT_COUNT_MAX],
-    /// The last other node that led, and until when it is avoided. Set when its leadership ends,
-    /// and cleared when its link closes.
+    /// The slot of the last peer that was the leader, and the time until which hand-overs avoid it.
+    /// Set when that peer's leadership ends, and cleared when the link to it opens or closes.
     predecessor: Option<(u8, Instant)>,
 
-    /// For how long followers have redirected clients since one last reached this leader.
+    /// How long followers have spent redirecting clients since a client last reached this leader.
     unreachable_elapsed: Duration,
     /// For how long this leader has been clearly slower than a follower, without a break.
     slow_elapsed: Duration,
-    /// When [`Self::tick`] last advanced these two. [`Self::reset_elapsed`] clears both.
+    /// When [`Self::tick`] last advanced `unreachable_elapsed` and `slow_elapsed`.
     ticked_at: Instant,
 
-    /// The slots that would not lead better. Set when this leader steps down by itself, and cleared
-    /// when that hand-over ends or a planned stop begins.
+    /// The slots that are ruled out as successors because they would lead no better. Set for an
+    /// automatic step-down, and cleared when that hand-over ends or a planned stop begins.
     excluded: [bool; SLOT_COUNT_MAX],
     /// Set when this node steps down as unreachable, and cleared when a client reaches it.
     is_unreachable: bool,
-    /// Set by an operator's `step-down`. Until then, this node does not take over for speed.
+    /// Until this time, the node won't take over from a slow leader. Set by an operator's
+    /// `step-down`.
     declines_until: Instant,
-    /// Set when this node steps down as slow. Until then, no leader steps down for that reason.
+    /// Until this time, no leader in the cluster steps down for being slow. Set when this node does
+    /// so.
     was_slow_until: Instant,
-    /// Counted when a hand-over begins, whether or not a successor takes over.
+    /// Counts automatic step-downs as they begin, whether or not a successor takes over.
     step_downs: StepDowns,
 }
 
@@ -89,13 +91,14 @@ impl Policy {
         });
     }
 
-    /// Forgets a process that may be gone.
+    /// Forgets what is known about a slot, because its process may have ended.
     pub(crate) fn forget(&mut self, slot: u8) {
         self.peers[usize::from(slot)] = None;
         self.predecessor.take_if(|(predecessor, _)| *predecessor == slot);
     }
 
-    /// Notes that another node has led until now.
+    /// Records that the node in `slot` has just stopped leading, so that hand-overs avoid it for a
+    /// while.
     pub(crate) fn record_predecessor(&mut self, slot: u8, now: Instant) {
         self.predecessor = Some((slot, now.after(PREDECESSOR_TIME)));
     }
@@ -111,7 +114,8 @@ impl Policy {
         }
     }
 
-    /// This node's part of its next report. A sync that still runs counts by its age.
+    /// Computes how well this node would lead, for its next report. If the current disk sync is
+    /// taking longer than expected, its duration so far counts as the sync time.
     pub(crate) fn report(&mut self, own: Gauges<'_>, now: Instant) -> Fitness {
         let sync =
             own.journal.map(|journal| journal.recent_syncs().expected().max(journal.delay(now)));
@@ -129,14 +133,15 @@ impl Policy {
         }
     }
 
-    /// Called instead of [`Self::tick`] while this node does not lead, or must not step down.
+    /// Resets the step-down timers. Called instead of [`Self::tick`] while this node isn't the
+    /// leader, or must not step down.
     pub(crate) const fn reset_elapsed(&mut self) {
         self.unreachable_elapsed = Duration::ZERO;
         self.slow_elapsed = Duration::ZERO;
     }
 
-    /// Counts a tick of a leader. Returns whether it has to step down. `keeps_up` tells whether a
-    /// slot's log is nearly complete.
+    /// Advances the leader's step-down timers, and returns whether it should step down now.
+    /// `keeps_up` returns whether a slot's log is nearly up to date.
     pub(crate) fn tick(
         &mut self,
         own: Gauges<'_>,
@@ -176,7 +181,8 @@ impl Policy {
             && self.reported(now).any(|fitness| fitness.is_redirecting)
     }
 
-    /// Records a step-down and who may succeed. Returns `false` if no follower would lead better.
+    /// Records a step-down and the eligible successors. Returns `false`, and records nothing, if no
+    /// follower would lead better.
     fn try_step_down(
         &mut self,
         reason: Reason,
@@ -204,8 +210,9 @@ impl Policy {
 
     fn would_lead_better(&self, reason: Reason, follower: Fitness) -> bool {
         match reason {
-            // This leader's clients may be cut off, or only quiet. A stray client must not take the
-            // leadership from the latter. But an outage outweighs an operator's `step-down`.
+            // This leader's clients may be idle rather than cut off, so one stray client at a
+            // follower must not be enough to move the leadership. `declines` is ignored here,
+            // because an outage matters more than an operator's earlier `step-down`.
             Reason::Unreachable => {
                 let has_more = follower.connection_count > self.traffic.connection_count();
                 follower.redirects_holders || follower.is_redirecting && has_more
@@ -223,7 +230,7 @@ impl Policy {
         self.excluded = [false; SLOT_COUNT_MAX];
     }
 
-    /// Ranks the successors. What an earlier release does not report is not held against it.
+    /// Ranks each slot as a successor. Older releases aren't penalised for what they don't report.
     pub(crate) fn ranks(&self, now: Instant) -> Ranks {
         let most = self.reported(now).map(|fitness| fitness.connection_count).max().unwrap_or(0);
         let fastest = self.reported(now).map(commit_time).min().unwrap_or_default();
@@ -233,7 +240,7 @@ impl Policy {
             let peer = self.peers[slot];
             let fitness = self.peers[slot].and_then(|peer| peer.fitness);
 
-            // The weightiest comes first.
+            // The criteria, most important first.
             let merits = [
                 peer.is_none_or(|peer| !peer.is_disk_failing),
                 avoided.is_none_or(|(predecessor, _)| usize::from(predecessor) != slot),
@@ -244,7 +251,8 @@ impl Policy {
             ];
             let rank = merits.into_iter().fold(0, |rank, merit| 2 * rank + u64::from(merit));
 
-            // Among equals, a single connection less may be a client that would lose its holds.
+            // Break ties by connection count. Even one missing connection may be a client that
+            // can't reach that node, and would lose its long holds.
             let tie_break = fitness.map_or(most, |fitness| fitness.connection_count);
             (!self.excluded[slot]).then_some((rank << u32::BITS) | u64::from(tie_break))
         })
@@ -279,7 +287,7 @@ impl Policy {
         self.peers(now).filter_map(|peer| peer.fitness)
     }
 
-    /// The followers to which the leadership may move without being asked to.
+    /// The followers that are eligible to take over in an automatic step-down.
     fn candidates(&self, now: Instant) -> impl Iterator<Item = (u8, Fitness)> {
         let sound =
             self.peers(now).filter(|peer| !peer.is_disk_failing && !peer.has_other_settings);
@@ -296,8 +304,8 @@ fn is_clearly_slower(time: Duration, other: Duration) -> bool {
     time > 2 * other + COMMIT_TIME_MARGIN
 }
 
-/// Official clients connect to every node, so a node with fewer connections than another is
-/// probably out of the reach of some.
+/// Whether clients seem able to reach a node. Official clients connect to every node, so if it has
+/// clearly fewer connections than another node (`other_count`), some probably can't.
 fn is_reached(fitness: Fitness, other_count: u32) -> bool {
     !fitness.is_unreachable
         && 100 * u64::from(fitness.connection_count)

@@ -1,8 +1,8 @@
-//! The requests that a leader has taken and not answered. Each one gets exactly one reply, however
-//! leadership ends.
+//! Tracks the requests that a leader has admitted but not yet answered. Each gets exactly one
+//! reply, no matter how the leadership ends.
 //!
-//! Requests are decided in the order in which they were taken, because that is their order in the
-//! log. So one queue has them all, and only those that then wait for a key need a map.
+//! Requests are applied in the order in which they were admitted, so one FIFO queue can track them
+//! all. Only acquires that then have to wait for a key move to a map.
 
 use crate::requests::replies::request_id;
 use crate::requests::sessions::Sessions;
@@ -13,12 +13,12 @@ use ticketing_wire_codec::Reply;
 
 #[derive(Debug, Default)]
 pub(crate) struct Unanswered {
-    /// The requests whose entries are not applied yet, oldest first. Those of sessions that were
-    /// removed stay until then.
+    /// The requests whose entries haven't been applied yet, oldest first. A request stays here even
+    /// if its session is removed.
     undecided: VecDeque<Request>,
-    /// By the index of a session.
+    /// The number of unapplied requests per session, indexed by session index.
     counts: Vec<Counts>,
-    /// The acquires that are recorded and wait in a queue.
+    /// The acquires that have been applied and are waiting for a key.
     queued: Tally,
 }
 
@@ -34,20 +34,22 @@ pub(crate) enum Kind {
 struct Request {
     owner: Owner,
     kind: Kind,
-    /// That of its session's counts when it was taken.
+    /// The session's `Counts::generation` when the request was admitted. A mismatch means that the
+    /// session has since been removed.
     generation: u32,
 }
 
-/// The undecided requests of a session.
+/// Counts a session's requests whose entries haven't been applied yet.
 #[derive(Clone, Copy, Debug, Default)]
 struct Counts {
-    /// By their kind.
+    /// The number of requests, indexed by [`Kind`].
     undecided: [u32; 2],
     /// How many sessions with this index were removed.
     generation: u32,
 }
 
-/// Requests by their owners. One has several only if a client reuses an id before its reply.
+/// Counts requests by session and request id. A count exceeds 1 only if a client reuses an id
+/// before it has received the reply.
 #[derive(Debug, Default)]
 struct Tally(BTreeMap<(SessionId, u64), u32>);
 
@@ -68,7 +70,7 @@ impl Tally {
         true
     }
 
-    /// Returns whether the session had a request.
+    /// Removes all of a session's requests, and returns whether there were any.
     fn remove_session(&mut self, session: SessionId) -> bool {
         let ids: Vec<_> =
             self.0.range((session, 0)..=(session, u64::MAX)).map(|(id, _)| *id).collect();
@@ -94,8 +96,9 @@ impl Unanswered {
         self.undecided.push_back(Request { owner, kind, generation: counts.generation });
     }
 
-    /// Removes a request whose command was applied. Returns whether its session still waits for
-    /// the reply. Commands of the leader itself have owners too, but no such request.
+    /// Removes a request whose command was applied, and returns whether its session is still
+    /// waiting for the reply. Returns `false` for commands that the leader issued itself, which
+    /// have an owner but no client request.
     #[inline]
     pub(crate) fn take_decided(&mut self, owner: Owner, kind: Kind) -> bool {
         let is_next = |request: &&Request| request.owner == owner && request.kind == kind;
@@ -109,7 +112,7 @@ impl Unanswered {
         is_open
     }
 
-    /// Notes that an acquire waits in a queue.
+    /// Records that an acquire was applied and now has to wait for its key.
     pub(crate) fn queue(&mut self, sessions: &mut Sessions, owner: Owner, now: Instant) {
         if self.take_decided(owner, Kind::Acquire) {
             self.queued.add(owner);
@@ -118,12 +121,13 @@ impl Unanswered {
         }
     }
 
-    /// Removes an acquire that has waited. Returns whether its session still waits for the reply.
+    /// Removes a queued acquire. Returns whether its session is still waiting for the reply.
     pub(crate) fn take_queued(&mut self, owner: Owner) -> bool {
         self.queued.take(owner)
     }
 
-    /// Removes all requests of a session. Returns whether one of them may wait in a queue.
+    /// Removes all of a session's requests. Returns whether any of them is waiting for a key, or
+    /// may do so once it is applied.
     pub(crate) fn remove_session(&mut self, session: SessionId) -> bool {
         let Some(counts) = self.counts.get_mut(session.index() as usize) else { return false };
         let may_queue = counts.undecided[Kind::Acquire as usize] > 0;
@@ -131,7 +135,7 @@ impl Unanswered {
         self.queued.remove_session(session) || may_queue
     }
 
-    /// Whether the effect of some request of the session is still undecided.
+    /// Whether the session has a request whose entry hasn't been applied yet.
     pub(crate) fn is_undecided(&self, session: SessionId) -> bool {
         self.counts.get(session.index() as usize).is_some_and(|counts| counts.undecided != [0; 2])
     }
@@ -170,7 +174,7 @@ pub(super) struct Remaining {
 }
 
 impl Remaining {
-    /// Removes a request, which the caller answers. Returns `false` if there is no such one.
+    /// Removes a request that the caller is about to answer. Returns `false` if it isn't found.
     pub(super) fn take(&mut self, owner: Owner, kind: Kind) -> bool {
         self.of(kind).take(owner)
     }
@@ -179,7 +183,7 @@ impl Remaining {
         self.acquires.0.contains_key(&(owner.session, owner.request_id))
     }
 
-    /// Answers that each request may or may not take effect.
+    /// Replies `Indeterminate` to every remaining request, because each may or may not take effect.
     pub(super) fn give_up(self, sessions: &mut Sessions) {
         for owner in self.acquires.owners().chain(self.others.owners()) {
             let request_id = request_id(owner);

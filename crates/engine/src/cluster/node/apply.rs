@@ -1,5 +1,4 @@
-//! The way out of the log: turns the events of applied entries into replies to the requests that
-//! wait for them.
+//! Turns the events from applied log entries into replies to clients.
 
 use super::Node;
 use crate::cluster::leader::hand_over::Stage;
@@ -17,7 +16,7 @@ use ticketing_wire_codec::ErrorCode;
 /// The kind of request that an event answers.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Answered {
-    /// An acquire that its own command has decided.
+    /// An acquire that was decided as soon as it was applied, without queueing.
     Acquire,
     /// An acquire that has waited in a queue, until another command ended its wait.
     Waiter,
@@ -30,7 +29,8 @@ impl Node {
         let mut answers = self.replica.take_answers();
         for answer in answers.drain(..) {
             match (answer, &mut self.leadership) {
-                // The same call three times, so that each is compiled for its kind of event.
+                // The two most common events get their own arms, so that the compiler can
+                // specialise the inlined `route` for each.
                 (Answer::Event(Cause::Acquire, event @ Event::Granted { key_count: 1, .. }), _) => {
                     self.route(sessions, Cause::Acquire, event, now);
                 }
@@ -42,14 +42,14 @@ impl Node {
                 (Answer::Done(proposal), Some(leadership)) => {
                     leadership.entry_applied(proposal, &mut self.commits, now);
                 }
-                // Entries of an earlier term may still be applied after it.
+                // The leadership has ended, so there are no proposals left to update.
                 (Answer::Done(_), None) => {}
             }
         }
         self.replica.reuse_answers(answers);
     }
 
-    /// Decides what kind of answer an event is.
+    /// Works out which kind of request an event answers, if any, and replies to that request.
     #[cfg_attr(not(debug_assertions), inline(always))]
     fn route(&mut self, sessions: &mut Sessions, cause: Cause, event: Event, now: Instant) {
         let answered = match (event, cause) {
@@ -94,7 +94,8 @@ impl Node {
         self.answer(sessions, answered, cause, event, now);
     }
 
-    /// Queues the reply. A grant that no request waits for any more is taken back.
+    /// Queues the reply for an event. If the event is a grant and its request is no longer waiting,
+    /// the grant is revoked instead.
     #[cfg_attr(not(debug_assertions), inline(always))]
     fn answer(
         &mut self,
@@ -112,7 +113,8 @@ impl Node {
         if self.take_request(sessions, owner, answered) {
             sessions.post(owner.session, reply);
             if answered != Answered::Waiter {
-                // A client sends no probe while it waits for the answer to the last.
+                // Measure the client's silence from this reply, because a client doesn't send
+                // another liveness probe until its previous one is answered.
                 sessions.get(owner.session).silence.restart(now);
             } else if matches!(cause, Cause::Release | Cause::ReleaseSet) {
                 sessions.wake_earlier(owner.session);
@@ -122,8 +124,8 @@ impl Node {
         }
     }
 
-    /// Removes a request from the unanswered ones. Returns `false` if it has already ended with its
-    /// connection or with the leadership.
+    /// Marks a request as answered. Returns `false` if it was already removed, because its
+    /// connection closed or this node lost the leadership.
     #[cfg_attr(not(debug_assertions), inline(always))]
     fn take_request(&mut self, sessions: &mut Sessions, owner: Owner, answered: Answered) -> bool {
         let Some(leadership) = &mut self.leadership else { return false };
@@ -139,8 +141,8 @@ impl Node {
         is_open
     }
 
-    /// Decides whether a waiter loses its turn, because its client is frozen. None does during a
-    /// hand-over, which would have to wait for one entry after another.
+    /// Decides whether to skip a waiter because its client is frozen. No waiter is skipped during a
+    /// hand-over, because each skip adds a log entry that the hand-over would have to wait for.
     fn skips(&self, sessions: &mut Sessions, owner: Owner, lease: u8, now: Instant) -> bool {
         self.hand_over.stage() == Stage::Inactive
             && sessions.is_open(owner.session)
@@ -148,7 +150,7 @@ impl Node {
             && sessions.skips(owner.session, lease, now)
     }
 
-    /// Refuses a waiter in place of its grant, and takes that grant back.
+    /// Skips a frozen waiter: sends it a refusal instead of its grant, and revokes the grant.
     fn skip(&mut self, sessions: &mut Sessions, grant: Orphan) {
         let owner = grant.owner;
         if self.take_request(sessions, owner, Answered::Waiter) {
@@ -159,9 +161,11 @@ impl Node {
         self.abandon(grant);
     }
 
-    /// Sends a waiter away whose queue was cleared, for a hand-over, a drain or a stop.
+    /// Handles a waiter that `ClearWaiters` has removed. In a hand-over, it will be redirected to
+    /// the next leader. In a drain, or when a single server stops, it is refused.
     fn dismiss(&mut self, sessions: &mut Sessions, owner: Owner) {
-        // The first entry of a term removes waiters too, but those were answered in their own.
+        // A term's first entry also clears waiters, but they belong to an earlier term and need no
+        // reply from this leader.
         if self.take_request(sessions, owner, Answered::Waiter) {
             match self.hand_over.stage() {
                 Stage::Clearing => self.hand_over.add_waiter(owner.session, request_id(owner)),
@@ -170,9 +174,11 @@ impl Node {
         }
     }
 
-    /// Answers `NotActive`, which makes the client forget the leader. It would send its next
-    /// renewal to a follower, and a process that is often blocked may have no time for that detour.
-    /// So the leader announces itself again, unless it is handing over.
+    /// Replies `NotActive` to a waiter, and then announces the leader again, except in a hand-over.
+    ///
+    /// `NotActive` makes the client forget who the leader is. Without the announcement, its next
+    /// renewal could go to a follower, and a process that is often blocked may have no time for the
+    /// redirect.
     fn refuse_waiter(&self, sessions: &mut Sessions, owner: Owner) {
         sessions.post(owner.session, refused(owner, ErrorCode::NotActive));
         if self.hand_over.stage() == Stage::Inactive {

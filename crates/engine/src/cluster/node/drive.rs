@@ -1,4 +1,4 @@
-//! Runs the log until it has nothing left to do, and follows its changes of leadership.
+//! Drives the Raft log until it is idle, and handles changes of leadership.
 
 use super::{Exit, Node};
 use crate::cluster::leader::hand_over::Stage;
@@ -43,9 +43,10 @@ impl Node {
         }
     }
 
-    /// Passes on what the log has applied and wants to send.
+    /// Handles the Raft log's output: applied entries, events and outgoing messages.
     pub(super) fn handle_output(&mut self, sessions: &mut Sessions, now: Instant) {
-        // Such a connection may have an acquire that this node has not read yet.
+        // Close the connections that withdrawals have targeted. The withdrawn acquire may still be
+        // unread on such a connection, and must never be granted.
         for session in self.replica.take_named_sessions() {
             self.end_session(sessions, session, EndReason::Withdrawn, now);
         }
@@ -72,7 +73,8 @@ impl Node {
                 }
                 LogEvent::Membership { proposal: None, .. } => {}
                 LogEvent::Removed => self.end(Exit::Removed, now),
-                // Some entries were skipped, and a withdrawal may have named any connection.
+                // Close every connection, because the entries that the snapshot skipped may have
+                // withdrawn an unread acquire on any of them.
                 LogEvent::SnapshotInstalled { .. } => {
                     for session in sessions.ids() {
                         self.end_session(sessions, session, EndReason::Behind, now);
@@ -104,7 +106,7 @@ impl Node {
         }
         self.leader_slot = leader_slot;
 
-        // This node may lead again already, but in a later term.
+        // End the old leadership even if this node is the leader again, because the term is new.
         if let Some(leadership) = self.leadership.take() {
             leadership.end(sessions, self.other_leader(), self.replica.orphans_mut());
             self.has_stalled = true;
@@ -128,11 +130,11 @@ impl Node {
 
     fn become_leader(&mut self) {
         self.leadership = Some(Leadership::default());
-        // Only a node with all committed entries wins an election.
+        // A leader needn't catch up, because only a node with all committed entries can be elected.
         self.catch_up = None;
         self.hand_over.record_leadership();
         self.replica.begin_term();
-        // These come before any request of the term.
+        // These commands must precede all client requests of the new term.
         self.enqueue(Command::ClearWaiters);
         self.enqueue(Command::Configure { limits: self.settings.table });
         if self.replica.table().token_last() == 0 {
@@ -142,13 +144,13 @@ impl Node {
         orphans.into_iter().for_each(|orphan| self.end_orphan(orphan));
     }
 
-    /// Gives the policy its tick, and steps down if it says so.
+    /// Updates the leader policy on each tick, and steps down if another node would lead better.
     pub(super) fn review_leadership(&mut self, sessions: &Sessions, now: Instant) {
         self.policy.observe_clients(sessions);
         let (Some(log), Some(_)) = (&mut self.log, &self.leadership) else {
             return self.policy.reset_elapsed();
         };
-        // The log also transfers the leadership by itself, if the disk hangs.
+        // Keep the ranks current, because the Raft log starts its own transfer if the disk hangs.
         log.rank_successors(self.policy.ranks(now));
         let is_handing_over = self.hand_over.stage() != Stage::Inactive;
         if is_handing_over || self.drain.is_on() || log.is_changing_members() {
@@ -170,7 +172,8 @@ impl Node {
         self.hand_over.is_finished(now)
     }
 
-    /// Takes the next step of a hand-over, if it is due. Returns whether it did.
+    /// Takes the next step of a hand-over, if possible. Returns whether that produced a command or
+    /// a leadership transfer, so that [`Self::drive`] has more work.
     fn continue_hand_over(&mut self, now: Instant) -> bool {
         if self.hand_over.stage() == Stage::Inactive {
             return false;
@@ -199,19 +202,19 @@ impl Node {
         }
     }
 
-    /// The leader to which requests are sent on. A leader redirects only after a hand-over.
+    /// The slot to redirect clients to. `None` if no leader is known, or this node is the leader.
     pub(super) fn other_leader(&self) -> Option<Slot> {
         if self.is_leader() { None } else { self.leader_slot.and_then(Slot::new) }
     }
 
-    /// Tells the client of a cluster which node leads.
+    /// Tells a client which node is the leader, if one is known. Does nothing on a single server.
     pub(super) fn announce_leader(&self, sessions: &mut Sessions, session: SessionId) {
         if let Some(leader) = self.leader_announcement() {
             sessions.post(session, leader);
         }
     }
 
-    /// An `L` reply with the current leader.
+    /// Builds the `Leader` (`L`) reply that announces the current leader.
     pub(super) fn leader_reply(&self) -> Reply {
         Reply::Leader { leader: self.leader_slot.and_then(Slot::new) }
     }

@@ -1,4 +1,4 @@
-//! A node's part in a drain. `health/drain.rs` says why that is safe.
+//! A node's handling of drains. `health/drain.rs` explains why the scheme is safe.
 
 use super::Node;
 use crate::cluster::health::drain::DrainWait;
@@ -11,7 +11,7 @@ use ticketing_lock_core::{Command, Instant};
 use ticketing_raft_log::RaftLog;
 
 impl Node {
-    /// Asks for a drain of the whole cluster, or for its end. A single server obeys at once.
+    /// Asks the cluster to start or cancel a drain. On a single server, this takes effect at once.
     pub(super) fn request_drain(&mut self, is_on: bool, time_max: Duration, now: Instant) {
         if self.single.is_some() {
             return self.follow_drain_order(next_order(self.drain.order(), is_on, 0), now);
@@ -56,9 +56,11 @@ impl Node {
         DrainReport { term, requested, ..self.drain.report() }
     }
 
-    /// Handles the answer and the request that a member's report may have.
+    /// Handles the parts of a peer's report that concern drains: an answer to this node's quorum
+    /// check, or a request that the leader start or cancel a drain.
     pub(super) fn receive_drain_report(&mut self, report: &MemberReport, now: Instant) {
-        // A question from the future was that of an earlier process.
+        // `answer` echoes the time at which this node sent a report. A time in the future must have
+        // come from an earlier process in this slot.
         let is_answer = (1..=now.as_nanos()).contains(&report.answer);
         if is_answer && let Some(request) = &mut self.drain_request {
             request.record_answer(
@@ -84,7 +86,7 @@ impl Node {
     pub(super) fn follow_drain_order(&mut self, order: DrainOrder, now: Instant) {
         if self.drain.follow(order) {
             self.next_report = now;
-            // With its waiters, a busy key would never become free.
+            // Remove all waiters, or a contended key would keep being granted during the drain.
             if order.is_on {
                 self.enqueue(Command::ClearWaiters);
             }
@@ -104,7 +106,7 @@ impl Node {
         }
     }
 
-    /// The slots whose nodes cannot drain.
+    /// The slots whose nodes run a release that is too old to support drains.
     pub(super) fn slots_without_drain(&self) -> Vec<u8> {
         let is_old = |slot: &u8| self.drain.is_old(*slot) || self.versions.is_quiet(*slot);
         (0..self.settings.bootstrap.slot_count).filter(is_old).collect()

@@ -1,4 +1,4 @@
-//! What a node has to send to its peers. The shell takes it from here.
+//! Queues a node's messages to its peers until the I/O layer takes them.
 
 use crate::peer::frames::Frames;
 use crate::peer::limits::HELD_FRAMES_SIZE_BYTES_MAX;
@@ -8,9 +8,10 @@ use ticketing_raft_log::{Body, Message};
 
 #[derive(Debug)]
 pub(super) struct Outbox {
-    /// By slot. `None` without a link: Raft sends again what is still needed.
+    /// The queued frames, indexed by slot. `None` if the slot has no link, in which case messages
+    /// are dropped and Raft will resend what is still needed.
     frames: Vec<Option<Frames>>,
-    /// Each with its group.
+    /// The queued snapshot messages, each with the id of its Raft group.
     snapshots: Vec<(u64, Message)>,
 }
 
@@ -19,7 +20,8 @@ impl Outbox {
         Self { frames: vec![None; usize::from(slot_count)], snapshots: Vec::new() }
     }
 
-    /// Drops the frames of the last link.
+    /// Records that a slot's link has opened or closed, and drops the frames queued for the old
+    /// link.
     pub(super) fn set_link(&mut self, slot: u8, is_open: bool) {
         self.frames[usize::from(slot)] = is_open.then(Frames::default);
     }
@@ -36,7 +38,7 @@ impl Outbox {
         }
     }
 
-    /// Whether further frames may wait while none is taken.
+    /// Whether the slot's queue is below the size limit that applies while frames are held back.
     pub(super) fn may_hold_more(&self, slot: u8) -> bool {
         self.size_bytes(slot) < HELD_FRAMES_SIZE_BYTES_MAX
     }
@@ -46,7 +48,7 @@ impl Outbox {
         self.frames.get(usize::from(slot)).and_then(Option::as_ref).map_or(0, Frames::remaining)
     }
 
-    /// The next frames use the memory of `spare`, which is empty.
+    /// Takes a slot's queued frames. `spare`, which must be empty, becomes the new buffer.
     pub(super) fn take_frames(&mut self, slot: u8, spare: Frames) -> Frames {
         match &mut self.frames[usize::from(slot)] {
             Some(frames) => std::mem::replace(frames, spare),

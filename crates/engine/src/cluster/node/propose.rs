@@ -1,5 +1,5 @@
-//! The way into the log: admits requests, and proposes their commands and those that follow from
-//! deadlines and lost connections. `apply.rs` answers them.
+//! Admits client requests and proposes them to the log, along with the commands that result from
+//! timeouts and closed connections. `apply.rs` sends the replies.
 
 use super::Node;
 use super::single::Service;
@@ -55,7 +55,7 @@ impl Locks for Node {
         let Some(log) = &self.log else { return refused(ErrorCode::NotActive) };
 
         match log.role() {
-            // No successor took over in time, and the node stops anyway.
+            // No successor took over in time, and the node is stopping anyway.
             Role::Leader if self.is_leader() && self.hand_over.stage() == Stage::Done => {
                 refused(ErrorCode::NotActive)
             }
@@ -77,8 +77,9 @@ impl Locks for Node {
         reply: Reply,
         now: Instant,
     ) {
-        // Clients that the leader answers `NotActive` try the followers in between. That can also
-        // happen in a drain, because a leader of 0.1.5 or earlier sends no `L` behind the refusal.
+        // Only count redirects while the cluster is granting locks, because a client that gets
+        // `NotActive` from the leader tries the followers next. That includes drains, since leaders
+        // up to release 0.1.5 don't announce themselves again (`L`) after the refusal.
         let is_granting = !self.drain.is_on() && !self.replica.has_old_leases();
         if is_granting && let Reply::Moved { leader: Some(leader), .. } = reply {
             self.redirects.record(session, leader.get(), Holders::new(sessions, None), now);
@@ -135,7 +136,8 @@ impl Locks for Node {
             leadership.unanswered_mut().add(owner, Kind::Other);
         }
 
-        // Until all members know withdrawals, one is recorded as a release, and answered `N`.
+        // Until all members support withdrawals, a withdrawal is proposed as an ordinary release,
+        // and gets the reply `NotHeld`.
         if let Some(target) = withdrawn_by(&operation)
             && knows_withdrawals
         {
@@ -157,13 +159,15 @@ impl Locks for Node {
         if self.replica.version() >= VERSION_LONG_HOLDS {
             return Admission::Now;
         }
-        // `E` 1 is final for a new hold, so it is not given while the members are about to agree.
+        // `BadKey` (`E` 1) makes a client give up on a new long hold. If the cluster is about to
+        // agree on a version with long holds, reply `NotActive` instead, so that the client
+        // retries.
         let is_coming = self.versions.is_known_everywhere(VERSION_LONG_HOLDS);
         Admission::Never(if is_coming { ErrorCode::NotActive } else { ErrorCode::BadKey })
     }
 
-    /// Only the applied entry answers it: this node may have been deposed, and an earlier answer
-    /// would overtake grants.
+    /// Queues a renewal, which is answered only once its entry is applied. This node may have been
+    /// deposed without knowing it, and an earlier reply could overtake pending grants.
     fn renew(
         &mut self,
         _: &mut Sessions,
@@ -185,10 +189,11 @@ impl Locks for Node {
         sessions.end_all_waiting(session);
         let leadership = self.leadership.as_mut();
         let may_wait = leadership.is_some_and(|own| own.unanswered_mut().remove_session(session));
-        // Redirect them before the connection ends, so that the client can retry elsewhere.
+        // Before the connection closes, redirect any of its waiters that a hand-over has removed,
+        // so that the client can retry elsewhere.
         self.hand_over.redirect_session(sessions, session, self.other_leader());
-        // Without a waiter no entry is needed. Otherwise connections that close would delay a
-        // planned stop, which waits until every entry is applied.
+        // Only propose `CloseSession` if the session may have a waiter. Otherwise connections that
+        // close would delay a planned stop, which waits until every entry is applied.
         if may_wait {
             self.enqueue(Command::CloseSession { session });
         }
@@ -199,7 +204,9 @@ impl Locks for Node {
         self.abandon(Orphan { owner, token: token.map_or(0, Token::get) });
     }
 
-    /// The first version takes a number above 2^20 in the low half of a session id for an error.
+    /// Returns the random part of a session id. Protocol version 1 rejects ids with anything but
+    /// the 20-bit index in their low half, so under that version the random bits go in the high
+    /// half.
     fn unique_bits(&self, random: u64) -> u64 {
         let is_first = self.replica.version() == VERSION_FIRST;
         if is_first { random << (u32::BITS - SESSION_INDEX_BITS) } else { random }
@@ -244,12 +251,13 @@ impl Locks for Node {
 }
 
 impl Node {
-    /// Adds a command to the next entries, if this node leads.
+    /// Adds a command to the open batch. Does nothing unless this node is the leader.
     pub(super) fn enqueue(&mut self, command: Command<'_>) {
         self.enqueue_request(command);
     }
 
-    /// The same, compiled into its caller, which knows the kind of command.
+    /// Like [`Self::enqueue`], but inlined so that it is specialised for the caller's kind of
+    /// command.
     #[cfg_attr(not(debug_assertions), inline(always))]
     fn enqueue_request(&mut self, command: Command<'_>) {
         let version = self.replica.version();
@@ -276,7 +284,8 @@ impl Node {
             && self.pending_size_bytes() < PENDING_SIZE_BYTES_MAX
     }
 
-    /// Whether a request has to wait. Its session is woken when it no longer has to.
+    /// Returns whether new requests have to wait. If so, arranges for stalled sessions to be woken
+    /// later.
     #[cfg_attr(not(debug_assertions), inline(always))]
     fn stalls(&mut self) -> bool {
         if !self.may_propose_more() || !self.is_up_to_date() {
@@ -292,9 +301,11 @@ impl Node {
             && !self.is_stopping()
     }
 
-    /// If this node leads: whether all entries of earlier terms are applied, and nodes of version 4
-    /// have recorded the leases. Until then it reads nothing from clients, because such an entry
-    /// may withdraw an acquire that waits in a socket.
+    /// Whether a new leader is ready for requests. Always `true` on other nodes.
+    ///
+    /// The leader must first apply all entries of earlier terms, because one of them may withdraw
+    /// an acquire that is still unread in a socket. Under protocol version 4, a majority must also
+    /// have recorded the maximum lease length.
     pub(super) fn is_up_to_date(&self) -> bool {
         self.leadership.as_ref().is_none_or(Leadership::has_applied_own_entry)
             && !self.awaits_lease_confirmations()
@@ -329,8 +340,9 @@ impl Node {
         leadership.proposals_mut().propose(log, &mut self.replica, &mut self.out, now)
     }
 
-    /// Raises the tokens to the clock, once in each term. So a cluster that is restored from a
-    /// backup repeats none. Nodes of version 4 would begin a further epoch below them.
+    /// Raises the fencing token floor to the wall clock once per term, so that a cluster restored
+    /// from a backup doesn't repeat tokens. This needs protocol version 5, because nodes of version
+    /// 4 could start a new epoch below the raised floor.
     pub(super) fn raise_token_floor(&mut self, now: Instant) {
         if self.replica.version() >= VERSION_DURABLE
             && self.leadership.as_mut().is_some_and(Leadership::take_token_floor_raise)
@@ -354,7 +366,8 @@ impl Node {
         }
     }
 
-    /// Takes a lock back, if this node leads. Otherwise the leader is told.
+    /// Revokes the lock of a request whose client will never use it. If this node isn't the leader,
+    /// it asks the leader to do so.
     pub(super) fn abandon(&mut self, orphan: Orphan) {
         self.replica.orphans_mut().add(orphan);
         if self.is_leader() {
@@ -364,8 +377,8 @@ impl Node {
         }
     }
 
-    /// Proposes to end a request, whatever it has. Before all members know withdrawals, a grant can
-    /// only be ended by its token.
+    /// Proposes to revoke an orphan's grant by its token, or to withdraw the request if the token
+    /// is unknown (0). A withdrawal is only possible once all members support it.
     pub(super) fn end_orphan(&mut self, Orphan { owner, token }: Orphan) {
         if token > 0 {
             self.enqueue(Command::Reclaim { owner, token });
@@ -374,10 +387,12 @@ impl Node {
         }
     }
 
-    /// Ends the orphans of a node. It reports them again until they have ended.
+    /// Proposes to end the orphaned requests that a node has reported. Skipping them while busy is
+    /// safe, because the node keeps reporting them until they have ended.
     pub(super) fn end_reported_orphans(&mut self, orphans: &[Orphan]) {
         if self.may_propose_more() {
-            // Nodes of an earlier version report the lock of the old leases too.
+            // Older nodes also report the internal lock that implements the wait for old leases,
+            // which must not be revoked.
             orphans.iter().copied().filter(had_client).for_each(|orphan| self.end_orphan(orphan));
         }
     }

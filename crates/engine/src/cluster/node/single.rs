@@ -1,7 +1,7 @@
 //! A node without peers: the durable single server.
 //!
-//! It leads from its start to its end. So its clients never get `I`, `L`, `M` or `NoLeader`, which
-//! they do not expect of a single server.
+//! This node is the leader for as long as it runs. Its clients therefore never get `Indeterminate`,
+//! `Leader`, `Moved` or `NoLeader`, which they don't expect from a single server.
 
 use super::Node;
 use crate::cluster::log::old_leases::{OldLeases, end_wait};
@@ -14,7 +14,8 @@ use ticketing_lock_core::{Command, Instant};
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Service {
     Open,
-    /// New requests are refused until the disk answers. Those that were admitted wait for it.
+    /// The disk is unresponsive or failing. New requests are refused, and admitted ones keep
+    /// waiting.
     DiskOverdue,
     Stopped,
 }
@@ -36,7 +37,8 @@ impl Node {
         }
     }
 
-    /// Refuses further requests, and tells the waiters to ask the next server.
+    /// Stops a single server. New requests and current waiters get `NotActive`, so that their
+    /// clients retry with the next server.
     pub(super) fn stop_alone(&mut self, sessions: &mut Sessions) {
         if self.single.is_some() && !self.is_stopping() {
             self.single = Some(Service::Stopped);
@@ -45,7 +47,7 @@ impl Node {
         }
     }
 
-    /// Whether every entry is applied, also those of earlier processes.
+    /// Whether this leader has applied every entry, including those from before a restart.
     pub(super) fn is_settled(&self) -> bool {
         let leadership = self.leadership.as_ref();
         leadership.is_some_and(|own| own.has_applied_own_entry() && own.proposals().count() == 0)
@@ -53,7 +55,7 @@ impl Node {
 
     pub(super) fn time_to_active(&self, now: Instant) -> Duration {
         let left = OldLeases::of(self.replica.table(), now).map(OldLeases::time_left);
-        // The wait ends only with an entry.
+        // Report at least one tick, because the wait isn't over until its expiry has been applied.
         left.map_or(Duration::ZERO, |left| left.max(super::TICK))
     }
 
@@ -62,7 +64,8 @@ impl Node {
             return None;
         }
         let (mut table, clients) = self.replica.take_locks();
-        // The next run records this lease until it has looked at its table, in case it crashes.
+        // The next run records this lease length until it has inspected its own table. If it
+        // crashes before then, the run after it still knows how long to wait for old leases.
         let lease_seconds_max = table.longest_lease();
         let lease_time_left = end_wait(&mut table, now);
         let persisted = Persisted { lease_seconds_max, token_ceiling: table.token_last() };

@@ -1,4 +1,4 @@
-//! The one way in which the simulation looks into a node, and meddles with it.
+//! Gives the simulation access to a node's private state.
 
 use super::{Node, NodeSettings};
 use crate::cluster::health::round_trips::RoundTrips;
