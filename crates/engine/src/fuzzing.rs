@@ -5,9 +5,9 @@ use super::peer::convert::{decode, decode_head, encode, encode_frame, snapshot_h
 use super::peer::fault::PeerFault;
 use super::peer::hello::{AcceptorHello, DialerHello, PEER_VERSION, PeerProcess};
 use super::peer::limits::{CHUNK_SIZE_BYTES, FRAME_HEAD_SIZE_BYTES};
-use super::peer::message::{Beginning, PeerMessage};
+use super::peer::message::{EpochStart, PeerMessage};
 use super::peer::wire::kind;
-use crate::cluster::membership::past::BootstrapSettings;
+use crate::cluster::membership::slot_history::BootstrapSettings;
 use crate::cluster::node::{Node, NodeSettings};
 use crate::peer::frames::Frames;
 use crate::requests::Engine;
@@ -107,12 +107,20 @@ impl Fixture {
             let process = PeerProcess { incarnation, version: PEER_VERSION };
             node.engine.set_link(slot, Some(process));
         }
-        let beginning = Beginning::default();
+        let epoch_start = EpochStart::default();
         let first: &[PeerMessage] = match start_state % 3 {
             0 => &[],
             1 => &[
-                PeerMessage::Prepare { round: GROUP, incarnations: INCARNATIONS.into(), beginning },
-                PeerMessage::Commit { round: GROUP, incarnations: INCARNATIONS.into(), beginning },
+                PeerMessage::Prepare {
+                    round: GROUP,
+                    incarnations: INCARNATIONS.into(),
+                    epoch_start,
+                },
+                PeerMessage::Commit {
+                    round: GROUP,
+                    incarnations: INCARNATIONS.into(),
+                    epoch_start,
+                },
             ],
             _ => &[PeerMessage::Admitted {
                 group: GROUP,

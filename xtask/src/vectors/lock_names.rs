@@ -5,7 +5,7 @@ use serde_json::Value;
 
 pub(super) const FILE_NAME: &str = "inputs/lock-names.json";
 
-/// Leaves room for the `#min` of a marker.
+/// Leaves room for the `#min` of a minimum-hold key.
 const KEY_SIZE_BYTES_MAX: usize = 124;
 /// Leaves room for `#` and the digest.
 const BEGINNING_SIZE_BYTES_MAX: usize = 59;

@@ -1,4 +1,4 @@
-//! Keys with a hyphen or without rights, and the markers of `--hold-min`.
+//! Keys with a hyphen or without rights, and the minimum-hold keys of `--hold-min`.
 
 use crate::command::servers::{ONE, Servers, Setup};
 use crate::command::{code, end, output, program, signal, stderr, stdout, ticketing, until};
@@ -74,7 +74,7 @@ async fn a_key_outside_the_rights_is_named() {
 }
 
 #[tokio::test]
-async fn the_marker_is_left_to_its_lease_even_if_the_command_fails() {
+async fn the_minimum_hold_is_left_to_its_lease_even_if_the_command_fails() {
     let server = Server::start(grant).await;
     let arguments = ["lock", "a", "b", "--hold-min", "2m", "--", "sh", "-c", "exit 3"];
     let output = output(ticketing(server.address, &arguments)).await;
@@ -86,7 +86,7 @@ async fn the_marker_is_left_to_its_lease_even_if_the_command_fails() {
 }
 
 #[tokio::test]
-async fn a_held_marker_skips_the_run_and_frees_the_lock() {
+async fn an_active_minimum_hold_skips_the_run_and_frees_the_lock() {
     let server = Server::start(|request| match &*request.keys[0] {
         "k#min" => Act::Reply(Reply::TimedOut { request_id: request.id }),
         _ => Act::Grant(41),
@@ -105,8 +105,8 @@ fn timed_out(request: &Request) -> Act {
     Act::Reply(Reply::TimedOut { request_id: request.id })
 }
 
-/// The lease of each request for the marker. A release has none.
-fn leases_of_marker(server: &Server) -> Vec<Option<u8>> {
+/// The lease of each request for the minimum-hold key. A release has none.
+fn minimum_hold_leases(server: &Server) -> Vec<Option<u8>> {
     let requests = server.requests().into_iter().filter(|request| request.keys[0] == "k#min");
     requests.map(|request| request.terms.map(|(_, lease)| lease)).collect()
 }
@@ -142,8 +142,8 @@ async fn a_waiter_that_never_runs_does_not_skip_the_next() {
     })
     .await;
     let first = ticketing(server.address, &WAITING).spawn().expect("it runs");
-    until("the first waits without the marker", || {
-        let has_probed = leases_of_marker(&server) == [Some(1), None];
+    until("the first waits without the minimum-hold key", || {
+        let has_probed = minimum_hold_leases(&server) == [Some(1), None];
         has_probed && HAS_WAITER.load(Ordering::Relaxed) && !IS_MARKED.load(Ordering::Relaxed)
     })
     .await;
@@ -151,7 +151,7 @@ async fn a_waiter_that_never_runs_does_not_skip_the_next() {
     signal(&first, "TERM");
     assert_eq!(stdout(&end(first).await), "");
     assert_eq!((code(&second), stdout(&second)), (0, "ran\n"), "{second:?}");
-    assert_eq!(leases_of_marker(&server), [Some(1), None, Some(1), None, Some(240)]);
+    assert_eq!(minimum_hold_leases(&server), [Some(1), None, Some(1), None, Some(240)]);
 }
 
 #[tokio::test]
@@ -182,14 +182,14 @@ async fn the_probe_of_another_waiter_is_not_taken_for_a_run() {
 }
 
 #[tokio::test]
-async fn a_wait_in_vain_leaves_the_marker_free() {
+async fn a_wait_in_vain_leaves_the_minimum_hold_free() {
     let server = Server::start(|request| match &*request.keys[0] {
         "k" => timed_out(request),
         _ => Act::Grant(41),
     })
     .await;
     assert_eq!(code(&output(ticketing(server.address, &WAITING)).await), 75);
-    assert_eq!(leases_of_marker(&server), [Some(1), None]);
+    assert_eq!(minimum_hold_leases(&server), [Some(1), None]);
 }
 
 #[tokio::test]
@@ -282,5 +282,5 @@ async fn the_crontab_of_the_handbook_runs_its_job_once_on_three_hosts() {
         logged.push(stdout(&output).to_owned());
     }
     assert_eq!(logged, ["ran\n", SKIPPED, SKIPPED]);
-    assert_eq!(servers.counts().1, 1, "only the marker is held");
+    assert_eq!(servers.counts().1, 1, "only the minimum-hold key is held");
 }

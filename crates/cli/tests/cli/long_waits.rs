@@ -48,7 +48,7 @@ async fn the_command_runs_once_after_a_later_round() {
     assert_eq!(later.map(|request| request.terms).collect::<Vec<_>>(), [Some((255, 60)); 3]);
 }
 
-/// A call that looked at the marker only after its wait would run the job a second time.
+/// A call that looked at the minimum-hold key only after its wait would run the job twice.
 #[tokio::test]
 async fn a_long_wait_is_skipped_if_another_run_begins_meanwhile() {
     static PROBE_COUNT: AtomicUsize = AtomicUsize::new(0);

@@ -80,8 +80,8 @@ impl Network {
     async fn accept_cluster(&mut self) -> [MemoryPeer; 3] {
         let mut peers = [None, None, None];
         while peers.iter().any(Option::is_none) {
-            let (lane, peer) = self.accept_slot().await;
-            peers[lane] = Some(peer);
+            let (index, peer) = self.accept_slot().await;
+            peers[index] = Some(peer);
         }
         settle().await;
         peers.map(|peer| peer.expect("accepted"))
@@ -89,10 +89,10 @@ impl Network {
 
     async fn accept_slot(&mut self) -> (usize, MemoryPeer) {
         let (port, stream) = self.dialed().await;
-        let lane = port - 1;
-        let mode = servers::slot(lane as u8);
+        let index = port - 1;
+        let mode = servers::slot(index as u8);
         let peer = Peer::accept_as(stream, mode, &FINGERPRINT, &ClientToken::none()).await;
-        (lane.into(), peer)
+        (index.into(), peer)
     }
 }
 

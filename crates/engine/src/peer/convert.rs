@@ -6,8 +6,8 @@ use super::limits::{
     SMALL_FRAME_SIZE_BYTES_MAX,
 };
 use super::message::{
-    Beginning, Checksum, DrainOrder, DrainReport, Fitness, FreshStatus, LeaseLimit, LeaseRecord,
-    LifeRecord, Lineage, MemberReport, Orphan, PeerMessage, PeerStatus,
+    Checksum, DrainOrder, DrainReport, EpochRecord, EpochStart, Fitness, FreshStatus, LeaseLimit,
+    LeaseRecord, Lineage, MemberReport, Orphan, PeerMessage, PeerStatus,
 };
 use super::scan;
 use super::split_append::SplitAppend;
@@ -64,18 +64,18 @@ pub(crate) fn encode(message: PeerMessage, out: &mut Vec<u8>) -> Bytes {
             let admitted = wire::Admitted { group, node: node.get(), token_floor };
             encode_frame(kind::ADMITTED, &admitted, out);
         }
-        PeerMessage::Commit { round, incarnations, beginning } => {
-            encode_frame(kind::COMMIT, &round_to_wire(round, incarnations, beginning), out);
+        PeerMessage::Commit { round, incarnations, epoch_start } => {
+            encode_frame(kind::COMMIT, &round_to_wire(round, incarnations, epoch_start), out);
         }
-        PeerMessage::GoesOn { group, node, earlier } => {
+        PeerMessage::Resumed { group, node, earlier } => {
             let node = node.get();
             let Lineage { named: earlier, omitted_count } = earlier;
             let status = wire::Status { group, node, earlier, omitted_count, ..Default::default() };
             encode_frame(kind::STATUS, &status, out);
         }
         PeerMessage::Join => encode_frame(kind::JOIN, &wire::Empty {}, out),
-        PeerMessage::Prepare { round, incarnations, beginning } => {
-            encode_frame(kind::PREPARE, &round_to_wire(round, incarnations, beginning), out);
+        PeerMessage::Prepare { round, incarnations, epoch_start } => {
+            encode_frame(kind::PREPARE, &round_to_wire(round, incarnations, epoch_start), out);
         }
         PeerMessage::Promise { round } => {
             encode_frame(kind::PROMISE, &wire::Promise { round }, out);
@@ -107,16 +107,16 @@ pub fn decode(frame_kind: u8, payload: Bytes) -> Result<PeerMessage, PeerFault> 
             PeerMessage::Admitted { group, node: node_id(node)?, token_floor }
         }
         kind::COMMIT => {
-            let (round, incarnations, beginning) = bootstrap_round(payload)?;
-            PeerMessage::Commit { round, incarnations, beginning }
+            let (round, incarnations, epoch_start) = bootstrap_round(payload)?;
+            PeerMessage::Commit { round, incarnations, epoch_start }
         }
         kind::JOIN => {
             let wire::Empty {} = read(payload)?;
             PeerMessage::Join
         }
         kind::PREPARE => {
-            let (round, incarnations, beginning) = bootstrap_round(payload)?;
-            PeerMessage::Prepare { round, incarnations, beginning }
+            let (round, incarnations, epoch_start) = bootstrap_round(payload)?;
+            PeerMessage::Prepare { round, incarnations, epoch_start }
         }
         kind::PROMISE => PeerMessage::Promise { round: read::<wire::Promise>(payload)?.round },
         kind::RAFT => {
@@ -153,7 +153,7 @@ pub(crate) fn node_ids(list: &[u64]) -> Result<Vec<NodeId>, PeerFault> {
 fn status_to_wire(status: PeerStatus) -> wire::Status {
     match status {
         PeerStatus::Fresh(fresh @ FreshStatus { may_bootstrap, may_begin_again, record, .. }) => {
-            let LifeRecord { token_floor, leases } = record.unwrap_or_default();
+            let EpochRecord { token_floor, leases } = record.unwrap_or_default();
             wire::Status {
                 may_bootstrap,
                 may_begin_again,
@@ -216,7 +216,7 @@ fn status_from_wire(status: wire::Status) -> Result<PeerMessage, PeerFault> {
     if node == 0 {
         let seconds_max = lease_seconds(status.lease_seconds_max)?;
         let leases = LeaseRecord { joined: status.joined, seconds_max };
-        let record = LifeRecord { token_floor: status.token_floor, leases };
+        let record = EpochRecord { token_floor: status.token_floor, leases };
         let fresh = FreshStatus {
             may_bootstrap: status.may_bootstrap,
             may_begin_again: status.may_begin_again,
@@ -230,8 +230,8 @@ fn status_from_wire(status: wire::Status) -> Result<PeerMessage, PeerFault> {
     if !earlier.is_empty() {
         let is_within_limit = earlier.len() <= EARLIER_PROCESS_COUNT_MAX;
         let earlier = Lineage { named: earlier, omitted_count: status.omitted_count };
-        let goes_on = PeerMessage::GoesOn { group, node, earlier };
-        return if is_within_limit { Ok(goes_on) } else { Err(PeerFault::Payload) };
+        let resumed = PeerMessage::Resumed { group, node, earlier };
+        return if is_within_limit { Ok(resumed) } else { Err(PeerFault::Payload) };
     }
 
     let slot = |slot: u32| {
@@ -297,13 +297,17 @@ fn orphan_from_wire(orphan: &wire::Orphan) -> Result<Orphan, PeerFault> {
     Ok(Orphan { owner, token })
 }
 
-fn round_to_wire(round: u64, incarnations: Vec<u64>, beginning: Beginning) -> wire::BootstrapRound {
+fn round_to_wire(
+    round: u64,
+    incarnations: Vec<u64>,
+    epoch_start: EpochStart,
+) -> wire::BootstrapRound {
     wire::BootstrapRound {
         round,
         incarnations,
-        token_floor: beginning.token_floor,
-        old_lease_seconds: beginning.old_lease_seconds.into(),
-        foreign_lease_seconds: beginning.foreign_lease_seconds.into(),
+        token_floor: epoch_start.token_floor,
+        old_lease_seconds: epoch_start.old_lease_seconds.into(),
+        foreign_lease_seconds: epoch_start.foreign_lease_seconds.into(),
     }
 }
 
@@ -312,9 +316,9 @@ fn lease_seconds(number: u32) -> Result<u8, PeerFault> {
     lease.ok_or(PeerFault::Payload)
 }
 
-fn bootstrap_round(payload: Bytes) -> Result<(u64, Vec<u64>, Beginning), PeerFault> {
+fn bootstrap_round(payload: Bytes) -> Result<(u64, Vec<u64>, EpochStart), PeerFault> {
     let round: wire::BootstrapRound = read(payload)?;
-    let beginning = Beginning {
+    let epoch_start = EpochStart {
         token_floor: round.token_floor,
         old_lease_seconds: lease_seconds(round.old_lease_seconds)?,
         foreign_lease_seconds: lease_seconds(round.foreign_lease_seconds)?,
@@ -322,7 +326,7 @@ fn bootstrap_round(payload: Bytes) -> Result<(u64, Vec<u64>, Beginning), PeerFau
     if round.incarnations.len() > SLOT_COUNT_MAX {
         return Err(PeerFault::Payload);
     }
-    Ok((round.round, round.incarnations, beginning))
+    Ok((round.round, round.incarnations, epoch_start))
 }
 
 fn raft_to_wire(group: u64, message: Message) -> Option<wire::Raft> {

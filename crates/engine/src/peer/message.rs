@@ -22,11 +22,11 @@ pub enum PeerMessage {
         round: u64,
         /// The incarnation of each founding process, indexed by slot.
         incarnations: Vec<u64>,
-        beginning: Beginning,
+        epoch_start: EpochStart,
     },
     /// Announces that the sender has resumed an existing member after a restart. This is its first
     /// message on each link.
-    GoesOn {
+    Resumed {
         /// The group id of the cluster.
         group: u64,
         node: NodeId,
@@ -40,7 +40,7 @@ pub enum PeerMessage {
         round: u64,
         /// The incarnation of each proposed founder, indexed by slot.
         incarnations: Vec<u64>,
-        beginning: Beginning,
+        epoch_start: EpochStart,
     },
     /// The reply to `Prepare`: the sender agrees to this bootstrap round and abandons all earlier
     /// ones.
@@ -192,7 +192,7 @@ pub struct Checksum {
 
 /// The parameters with which a cluster starts an epoch, agreed during the bootstrap.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct Beginning {
+pub struct EpochStart {
     /// Every fencing token of the epoch will be larger than this. 0 if the coordinator's version
     /// doesn't send this field.
     pub token_floor: u64,
@@ -203,7 +203,7 @@ pub struct Beginning {
     pub(crate) foreign_lease_seconds: u8,
 }
 
-impl Beginning {
+impl EpochStart {
     /// Whether this starts the cluster identity's first epoch.
     pub(crate) const fn is_first(&self) -> bool {
         self.old_lease_seconds == 0
@@ -218,8 +218,8 @@ pub struct FreshStatus {
     /// Whether the process may bootstrap a later epoch, in a forced recovery.
     pub(crate) may_begin_again: bool,
     /// What the process's state directory remembers of the previous epoch, if anything.
-    pub record: Option<LifeRecord>,
-    /// The minimum that the process requires for [`Beginning::foreign_lease_seconds`]. `None` from
+    pub record: Option<EpochRecord>,
+    /// The minimum that the process requires for [`EpochStart::foreign_lease_seconds`]. `None` from
     /// release 0.1.1 or earlier, which would not wait for those leases if it became the first
     /// leader.
     pub(crate) foreign_lease_seconds: Option<u8>,
@@ -227,7 +227,7 @@ pub struct FreshStatus {
 
 /// What a state directory remembers of the last epoch in which its slot had a member.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
-pub struct LifeRecord {
+pub struct EpochRecord {
     /// No token granted in the epoch exceeds this floor by more than
     /// [`crate::limits::LIFE_TOKEN_COUNT_MAX`]. Never 0.
     pub token_floor: u64,

@@ -9,7 +9,7 @@ use super::limits::{
     SMALL_FRAME_SIZE_BYTES_MAX,
 };
 use super::message::{
-    Beginning, Checksum, FreshStatus, LeaseLimit, LeaseRecord, LifeRecord, Lineage, MemberReport,
+    Checksum, EpochRecord, EpochStart, FreshStatus, LeaseLimit, LeaseRecord, Lineage, MemberReport,
     Orphan, PeerMessage, PeerStatus,
 };
 use super::wire::kind;
@@ -45,7 +45,7 @@ fn raft(body: Body) -> PeerMessage {
 }
 
 fn begins_again(leases: LeaseRecord) -> PeerMessage {
-    let record = Some(LifeRecord { token_floor: 6, leases });
+    let record = Some(EpochRecord { token_floor: 6, leases });
     let fresh = FreshStatus { may_begin_again: true, record, ..FreshStatus::default() };
     PeerMessage::Status(PeerStatus::Fresh(fresh))
 }
@@ -105,8 +105,8 @@ fn messages() -> Vec<(&'static str, PeerMessage)> {
     let fresh = FreshStatus { may_bootstrap: true, ..FreshStatus::default() };
     let (unknown, known) = (LeaseRecord::default(), LeaseRecord { joined: 8, seconds_max: 30 });
     let admitted = |token_floor| PeerMessage::Admitted { group: 5, node: node(2, 0), token_floor };
-    let first = Beginning::default();
-    let again = Beginning { token_floor: 7, old_lease_seconds: 250, ..first };
+    let epoch_start = EpochStart::default();
+    let again = EpochStart { token_floor: 7, old_lease_seconds: 250, ..epoch_start };
     let pre_vote =
         Body::Vote { kind: VoteKind::Pre, last_index: 8, last_term: 7, commit: 6, commit_term: 5 };
     let vote = Body::VoteReply { kind: VoteKind::Real, granted: true, commit: 0, commit_term: 0 };
@@ -114,12 +114,12 @@ fn messages() -> Vec<(&'static str, PeerMessage)> {
         ("peer-003-admitted", admitted(0)),
         (
             "peer-004-commit",
-            PeerMessage::Commit { round: 5, incarnations: vec![1, 2, 3], beginning: first },
+            PeerMessage::Commit { round: 5, incarnations: vec![1, 2, 3], epoch_start },
         ),
         ("peer-005-join", PeerMessage::Join),
         (
             "peer-006-prepare",
-            PeerMessage::Prepare { round: u64::MAX, incarnations: vec![1, 2, 3], beginning: first },
+            PeerMessage::Prepare { round: u64::MAX, incarnations: vec![1, 2, 3], epoch_start },
         ),
         ("peer-007-promise", PeerMessage::Promise { round: u64::MAX }),
         ("peer-008-removed", PeerMessage::Removed { node: node(1, 4) }),
@@ -159,16 +159,16 @@ fn messages() -> Vec<(&'static str, PeerMessage)> {
         ("peer-027-status-knows-leases", begins_again(known)),
         (
             "peer-025-commit-again",
-            PeerMessage::Commit { round: 5, incarnations: vec![1, 2, 3], beginning: again },
+            PeerMessage::Commit { round: 5, incarnations: vec![1, 2, 3], epoch_start: again },
         ),
-        ("peer-023-status-goes-on", goes_on(0)),
-        ("peer-031-status-omits-processes", goes_on(300)),
+        ("peer-023-status-goes-on", resumed(0)),
+        ("peer-031-status-omits-processes", resumed(300)),
     ]
 }
 
-fn goes_on(omitted_count: u64) -> PeerMessage {
+fn resumed(omitted_count: u64) -> PeerMessage {
     let earlier = Lineage { named: vec![1, 2, 3], omitted_count };
-    PeerMessage::GoesOn { group: 5, node: node(1, 1), earlier }
+    PeerMessage::Resumed { group: 5, node: node(1, 1), earlier }
 }
 
 fn decode_frame(frame: &[u8]) -> Result<PeerMessage, PeerFault> {

@@ -70,7 +70,7 @@ impl fmt::Display for BusyLimit {
 }
 
 impl BusyCounts {
-    pub(crate) fn note(&mut self, limit: BusyLimit, session: SessionId) {
+    pub(crate) fn record(&mut self, limit: BusyLimit, session: SessionId) {
         let BusyCount { count, last } = &mut self.0[limit as usize];
         *count += 1;
         *last = Some(session);

@@ -31,7 +31,7 @@ impl Silence {
         self.since = now;
     }
 
-    pub(crate) const fn note_probe(&mut self) {
+    pub(crate) const fn record_probe(&mut self) {
         self.has_probed = true;
     }
 
@@ -40,7 +40,7 @@ impl Silence {
     }
 
     /// Records that one of the connection's locks has just expired, `held` after it was granted.
-    pub(crate) fn note_expiry(&mut self, held: Duration, now: Instant) {
+    pub(crate) fn record_expiry(&mut self, held: Duration, now: Instant) {
         let granted_at = now.as_nanos().saturating_sub(held.as_nanos() as u64);
         self.expired_grant_at = self.expired_grant_at.max(Some(Instant::from_nanos(granted_at)));
     }

@@ -200,7 +200,7 @@ impl<L: Locks> Engine<L> {
         if let Some(reply) = self.locks.refusal(request_id, now) {
             self.sessions.unavailable.record(&operation);
             if seeks_leader(&operation, current.session) {
-                self.locks.note_refusal(&self.sessions, current.session, reply, now);
+                self.locks.record_refusal(&self.sessions, current.session, reply, now);
             }
             current.reply(reply);
             return true;
@@ -217,14 +217,14 @@ impl<L: Locks> Engine<L> {
         }
 
         if is_acquire && !self.sessions.may_wait(current.session, self.in_flight_count_max) {
-            self.sessions.busy.note(BusyLimit::Requests, current.session);
+            self.sessions.busy.record(BusyLimit::Requests, current.session);
             current.reply(Reply::Busy { request_id });
             return true;
         }
 
         match self.locks.admit(&operation) {
             Admission::Busy => {
-                self.sessions.busy.note(BusyLimit::Memory, current.session);
+                self.sessions.busy.record(BusyLimit::Memory, current.session);
                 current.reply(Reply::Busy { request_id });
                 return true;
             }

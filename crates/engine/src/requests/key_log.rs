@@ -21,9 +21,9 @@ impl KeyLog {
 }
 
 /// Fills a key log, if there is one, and passes events and expiries on to another sink.
-pub(crate) struct Noting<'a, S>(pub(crate) Option<&'a mut KeyLog>, pub(crate) S);
+pub(crate) struct KeyLogging<'a, S>(pub(crate) Option<&'a mut KeyLog>, pub(crate) S);
 
-impl<S: EventSink> EventSink for Noting<'_, S> {
+impl<S: EventSink> EventSink for KeyLogging<'_, S> {
     #[inline(always)]
     fn event(&mut self, event: Event) {
         self.1.event(event);

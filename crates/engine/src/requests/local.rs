@@ -4,7 +4,7 @@ use super::clients::Clients;
 use super::command::{KeyList, withdrawn_by};
 use super::counters::Counting;
 use super::holders::Holders;
-use super::key_log::{KeyLog, Noting};
+use super::key_log::{KeyLog, KeyLogging};
 use super::locks::{Admission, Inspect, Locks};
 use super::persisted_limits::{Durability, Persisted, PersistedLimits};
 use super::replies::{Cause, Current, Grants, Replies};
@@ -122,7 +122,7 @@ impl Local {
     ) {
         let Self { table, counters, key_log, grants, .. } = self;
         let replies = Replies::new(sessions, grants, current, Cause::of(&command), now);
-        table.apply(command, now, &mut Counting(counters, Noting(Some(key_log), replies)));
+        table.apply(command, now, &mut Counting(counters, KeyLogging(Some(key_log), replies)));
     }
 
     /// Whether `operation` is an acquire that the lock table would refuse or time out immediately.
@@ -188,7 +188,7 @@ impl Locks for Local {
     ) {
         if let Some(target) = withdrawn_by(&operation) {
             if target == owner {
-                sessions.get(owner.session).silence.note_probe();
+                sessions.get(owner.session).silence.record_probe();
             } else if target.session != owner.session && sessions.is_open(target.session) {
                 self.drop_waiters(sessions, target.session, now);
                 sessions.end(target.session, EndReason::Withdrawn);
@@ -277,7 +277,7 @@ impl Locks for Local {
     fn handle_timeouts(&mut self, sessions: &mut Sessions, now: Instant) {
         let Self { table, counters, key_log, grants, .. } = self;
         let replies = Replies::new(sessions, grants, None, Cause::Other, now);
-        let mut events = Counting(counters, Noting(Some(key_log), replies));
+        let mut events = Counting(counters, KeyLogging(Some(key_log), replies));
         table.apply_due(now, DUE_COUNT_PER_TURN_MAX, &mut events);
         self.identify_holders(sessions);
         self.reclaim_skipped(sessions, now);

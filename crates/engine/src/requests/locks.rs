@@ -44,7 +44,7 @@ pub(crate) trait Locks: Inspect {
     fn refusal(&self, request_id: RequestId, now: Instant) -> Option<Reply>;
 
     /// Records that a client looking for the leader was sent a reply from [`Self::refusal`].
-    fn note_refusal(&mut self, _: &Sessions, _: SessionId, _: Reply, _: Instant) {}
+    fn record_refusal(&mut self, _: &Sessions, _: SessionId, _: Reply, _: Instant) {}
 
     /// Sets how much more memory the locks may use.
     fn set_memory_left(&mut self, _bytes: usize) {}

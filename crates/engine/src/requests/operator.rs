@@ -52,7 +52,12 @@ impl<L: Locks> Engine<L> {
     /// memory budget for locks, so if `is_memory_short`, the previous client with this session
     /// index is forgotten.
     #[doc(hidden)]
-    pub fn note_client(&mut self, session: SessionId, address: SocketAddr, is_memory_short: bool) {
+    pub fn record_client(
+        &mut self,
+        session: SessionId,
+        address: SocketAddr,
+        is_memory_short: bool,
+    ) {
         self.locks.identify_holders(&self.sessions);
         if is_memory_short {
             self.sessions.clients.forget_predecessor(session);

@@ -33,7 +33,7 @@ impl<L: Locks> Engine<L> {
 
         if let Some(refusal) = self.locks.refusal(request_id, now) {
             self.sessions.unavailable.renewals += 1;
-            self.locks.note_refusal(&self.sessions, current.session, refusal, now);
+            self.locks.record_refusal(&self.sessions, current.session, refusal, now);
             current.reply(refusal);
             return true;
         }

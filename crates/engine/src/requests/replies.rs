@@ -112,7 +112,7 @@ impl EventSink for Replies<'_, '_> {
             Event::Queued { owner, .. } => self.sessions.begin_waiting(owner.session),
             Event::Refused { owner, reason } => {
                 if let Some(limit) = BusyLimit::of(reason) {
-                    self.sessions.busy.note(limit, owner.session);
+                    self.sessions.busy.record(limit, owner.session);
                 }
             }
             Event::TimedOut { owner, .. } => self.leave_queue(owner.session),
@@ -132,7 +132,7 @@ impl EventSink for Replies<'_, '_> {
     }
 
     fn expired(&mut self, _: &[u8], grant: ExpiredGrant) {
-        self.sessions.note_expiry(grant.owner.session, grant.held, self.now);
+        self.sessions.record_expiry(grant.owner.session, grant.held, self.now);
     }
 }
 

@@ -1,7 +1,7 @@
 //! `ticketing-server certificates`: creates server certificates and the CA that signs them.
 
 use crate::clock::unix_milliseconds;
-use crate::commands::authority::Authority;
+use crate::commands::authority::CertificateAuthority;
 use crate::commands::new_directory::NewDirectory;
 use crate::commands::output::{print, print_warnings};
 use crate::config::Host;
@@ -12,8 +12,8 @@ use ticketing_auth::{is_misplaced_secret, visible_path};
 
 /// File name of the CA's certificate, both in the output directory and in each server's
 /// subdirectory.
-pub(crate) const AUTHORITY_FILE: &str = "ca.pem";
-const AUTHORITY_KEY_FILE: &str = "ca-key.pem";
+pub(crate) const CA_FILE: &str = "ca.pem";
+const CA_KEY_FILE: &str = "ca-key.pem";
 pub(crate) const CERTIFICATE_FILE: &str = "cert.pem";
 pub(crate) const KEY_FILE: &str = "key.pem";
 
@@ -59,10 +59,10 @@ fn hosts_of_servers(list: &str) -> Result<Servers, String> {
 }
 
 pub(crate) fn run(arguments: &Arguments) -> Result<ExitCode, Box<dyn std::error::Error>> {
-    let Arguments { hosts, out, authority } = arguments;
+    let Arguments { hosts, out, authority: ca_directory } = arguments;
     let hosts = hosts.concat();
     let directory = NewDirectory::create(out)?;
-    let end_unix_seconds = issue(&directory, &hosts, authority.as_deref())?;
+    let end_unix_seconds = issue(&directory, &hosts, ca_directory.as_deref())?;
     directory.keep();
 
     let mut text = String::new();
@@ -72,12 +72,12 @@ pub(crate) fn run(arguments: &Arguments) -> Result<ExitCode, Box<dyn std::error:
         let end = date(end_unix_seconds);
         text += &format!("{path} ends={end} names={}\n", names.join(","));
     }
-    if authority.is_none() {
+    if ca_directory.is_none() {
         let path = |name| visible_path(&out.join(name));
         text += &format!(
             "Give clients {}. Keep {} to yourself: it renews the certificates.\n",
-            path(AUTHORITY_FILE),
-            path(AUTHORITY_KEY_FILE)
+            path(CA_FILE),
+            path(CA_KEY_FILE)
         );
     }
 
@@ -91,45 +91,43 @@ pub(crate) fn slot_directory(slot: usize) -> PathBuf {
 }
 
 /// Writes each server's key and certificate to its own subdirectory. Creates a new CA unless
-/// `authority` is the directory of an existing one. Returns the expiry time of the server
-/// certificates, in seconds since the Unix epoch.
+/// `ca_directory` names an existing one. Returns the expiry time of the server certificates, in
+/// seconds since the Unix epoch.
 ///
 /// # Errors
 /// If the CA can't be used, or a file can't be written.
 pub(crate) fn issue(
     directory: &NewDirectory,
     servers: &[Hosts],
-    authority: Option<&Path>,
+    ca_directory: Option<&Path>,
 ) -> Result<u64, String> {
     let now = unix_milliseconds() / 1_000;
-    let authority = match authority {
+    let ca = match ca_directory {
         // Catch a secret that was passed as the path by mistake. With a file name appended, a token
         // would no longer be recognised, and would appear in error messages.
         Some(path) if is_misplaced_secret(path) => {
             return Err(format!("--authority: {}; name the CA's directory", visible_path(path)));
         }
-        Some(path) => {
-            Authority::open(&path.join(AUTHORITY_FILE), &path.join(AUTHORITY_KEY_FILE), now)
-                .map_err(|reason| format!("--authority: {reason}"))?
-        }
+        Some(path) => CertificateAuthority::open(&path.join(CA_FILE), &path.join(CA_KEY_FILE), now)
+            .map_err(|reason| format!("--authority: {reason}"))?,
         None => {
-            let authority = Authority::new(now)?;
-            directory.write(AUTHORITY_FILE, authority.certificate())?;
-            directory.write_secret(AUTHORITY_KEY_FILE, &authority.key())?;
-            authority
+            let ca = CertificateAuthority::new(now)?;
+            directory.write(CA_FILE, ca.certificate())?;
+            directory.write_secret(CA_KEY_FILE, &ca.key())?;
+            ca
         }
     };
 
     for (slot, hosts) in servers.iter().enumerate() {
         let own = slot_directory(slot);
-        let certified = authority.certify(slot, hosts)?;
+        let certified = ca.certify(slot, hosts)?;
         directory.add_directory(&own)?;
-        directory.write(own.join(AUTHORITY_FILE), authority.certificate())?;
+        directory.write(own.join(CA_FILE), ca.certificate())?;
         directory.write(own.join(CERTIFICATE_FILE), &certified.certificate)?;
         directory.write_secret(own.join(KEY_FILE), &certified.key)?;
     }
 
     let warnings = servers.iter().flatten().filter_map(Host::certificate_warning);
-    print_warnings(&warnings.chain(authority.end_warning()).collect::<Vec<_>>());
-    Ok(authority.node_end_unix_seconds())
+    print_warnings(&warnings.chain(ca.end_warning()).collect::<Vec<_>>());
+    Ok(ca.node_end_unix_seconds())
 }

@@ -10,12 +10,12 @@ pub(crate) struct Url<'a> {
     pub(crate) addresses: Vec<String>,
     pub(crate) fingerprint: Option<[u8; 32]>,
     /// The path of the CA's certificate, or `None` for a URL without TLS.
-    pub(crate) authority: Option<&'a str>,
+    pub(crate) ca: Option<&'a str>,
 }
 
 impl fmt::Display for Url<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(if self.authority.is_some() { "ticketings://" } else { "ticketing://" })?;
+        f.write_str(if self.ca.is_some() { "ticketings://" } else { "ticketing://" })?;
         if let Some(token) = self.token {
             write_escaped(f, token, b"")?;
             f.write_char('@')?;
@@ -24,7 +24,7 @@ impl fmt::Display for Url<'_> {
         if let Some(fingerprint) = &self.fingerprint {
             write!(f, "?fingerprint={}", hex(fingerprint))?;
         }
-        if let Some(path) = self.authority {
+        if let Some(path) = self.ca {
             f.write_str(if self.fingerprint.is_some() { "&ca=" } else { "?ca=" })?;
             write_escaped(f, path, b"/:")?;
         }
@@ -50,9 +50,9 @@ mod tests {
     #[test]
     fn only_the_given_parts_are_written_and_escaped() {
         let addresses = vec!["a:1".to_owned(), "[::1]:2".to_owned()];
-        let mut url = Url { token: None, addresses, fingerprint: None, authority: None };
+        let mut url = Url { token: None, addresses, fingerprint: None, ca: None };
         assert_eq!(url.to_string(), "ticketing://a:1,[::1]:2");
-        url.authority = Some(r"C:\my files/é&#%'.pem");
+        url.ca = Some(r"C:\my files/é&#%'.pem");
         let path = "C:%5Cmy%20files/%C3%A9%26%23%25%27.pem";
         assert_eq!(url.to_string(), format!("ticketings://a:1,[::1]:2?ca={path}"));
         (url.token, url.fingerprint) = (Some("a/b@c"), Some([0xab; 32]));

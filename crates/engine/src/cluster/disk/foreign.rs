@@ -3,7 +3,7 @@
 
 use super::files::Files;
 use super::log_space::LogSpace;
-use super::marker::{Marker, Standing};
+use super::marker::{Marker, MarkerState};
 use super::old_formats::Stopped;
 use super::open::Content;
 use super::recovery::{Recovered, Recovery};
@@ -25,8 +25,8 @@ pub fn may_have_been_member(files: &mut impl Files, memory_left: usize) -> bool 
 
 const fn is_unused(content: &Content) -> bool {
     match content {
-        Content::Marker(Marker { standing: Standing::Promised { beginning, .. }, .. }) => {
-            beginning.is_first()
+        Content::Marker(Marker { state: MarkerState::Promised { epoch_start, .. }, .. }) => {
+            epoch_start.is_first()
         }
         other => matches!(other, Content::Missing),
     }
@@ -57,7 +57,7 @@ fn restore(
     memory_left: &dyn Fn() -> usize,
 ) -> Option<Instant> {
     let (entries, applied, end) = match content {
-        Content::Marker(marker @ Marker { standing: Standing::Member(member, id), .. }) => {
+        Content::Marker(marker @ Marker { state: MarkerState::Member(member, id), .. }) => {
             let recovery = Recovery { replica, version: PEER_VERSION, memory_left };
             let Recovered { log, record, .. } =
                 recovery.run(files, member.node, id, &LogSpace::new(marker)).ok()?;

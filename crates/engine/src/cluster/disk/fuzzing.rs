@@ -13,7 +13,7 @@ use super::store::{Sizes, Store};
 use crate::cluster::log::batch::Batch;
 use crate::cluster::log::replica::Replica;
 use crate::peer::hello::PEER_VERSION;
-use crate::peer::message::Beginning;
+use crate::peer::message::EpochStart;
 use bytes::Bytes;
 use ticketing_lock_core::{Command, Instant, Owner, SessionId, Stored, TableLimits};
 use ticketing_raft_log::limits::ELECTION_TICKS_MAX;
@@ -62,7 +62,7 @@ pub(super) fn sample() -> Vec<Job> {
     let data = replica.continue_snapshot().expect("the table is empty");
     let snapshot = Snapshot { meta: log.pin(), form: Stored::Timed, time: NOW };
     let first = Record { write: log.take_write_after_pin(), ..record(0) };
-    let member = Member { group: 5, node, beginning: Beginning::default() };
+    let member = Member { group: 5, node, epoch_start: EpochStart::default() };
     let begin = [
         Step::Piece { offset: 0, bytes: data.clone() },
         Step::Switch { record: first, snapshot, data, member },
@@ -118,7 +118,7 @@ pub(crate) fn exercise(bytes: &[u8]) {
         }
         _ => {}
     }
-    let resumed = open(files, &SETTINGS, NOW).ok().and_then(|(_, restart)| restart.resumed);
+    let resumed = open(files, &SETTINGS, NOW).ok().and_then(|(_, startup)| startup.resumed);
     if let Some(mut resumed) = resumed {
         resumed.replica.table().check_invariants();
         for _ in 0..ELECTION_TICKS_MAX {

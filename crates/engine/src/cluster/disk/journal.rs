@@ -2,7 +2,7 @@
 //! arrive meanwhile go into the next record (group commit).
 
 use super::job::{Job, Outcome, Step};
-use super::marker::{Marker, Member, Standing};
+use super::marker::{Marker, MarkerState, Member};
 use super::record::{Record, Snapshot};
 use super::store::Sizes;
 use super::sync_times::SyncTimes;
@@ -56,7 +56,7 @@ pub(crate) struct Journal {
     time_offset: u64,
     member: Option<Member>,
     /// The marker to write before anything else.
-    pending_marker: Option<Standing>,
+    pending_marker: Option<MarkerState>,
     is_marker_unwritten: bool,
     /// Whether a bootstrapping or resumed member has not written its first record yet.
     is_log_starting: bool,
@@ -134,9 +134,9 @@ impl Journal {
     }
 
     /// Abandons the log, if there is one, and schedules a write of the marker with the given state.
-    pub(crate) fn mark(&mut self, standing: Standing, token_floor: u64) {
+    pub(crate) fn mark(&mut self, state: MarkerState, token_floor: u64) {
         self.token_floor = self.token_floor.max(token_floor);
-        self.pending_marker = Some(standing);
+        self.pending_marker = Some(state);
         self.is_marker_unwritten = true;
         self.member = None;
         self.can_append = false;
@@ -155,7 +155,7 @@ impl Journal {
     /// Abandons any earlier log when this process is admitted as `member`. The new log starts with
     /// the first snapshot from the leader.
     pub(crate) fn join(&mut self, member: Member) {
-        self.mark(Standing::Retired, member.beginning.token_floor);
+        self.mark(MarkerState::Retired, member.epoch_start.token_floor);
         self.member = Some(member);
     }
 
@@ -292,7 +292,7 @@ impl Journal {
         let slot = self.slot;
         let token_floor = self.token_floor;
         Some(Job(match self.pending_marker.take() {
-            Some(standing) => Step::Marker(Marker::new(slot, token_floor, standing)),
+            Some(state) => Step::Marker(Marker::new(slot, token_floor, state)),
             None => self.next_step(log.expect("the other jobs are those of a log"), replica, now),
         }))
     }

@@ -5,7 +5,7 @@
 //! same hash, and refuse any format other than 1.
 
 use super::files::{FileId, Files};
-use crate::peer::message::Beginning;
+use crate::peer::message::EpochStart;
 use prost::Message;
 use std::io;
 use ticketing_raft_log::NodeId;
@@ -23,7 +23,7 @@ pub(crate) struct Marker {
     /// The highest fencing token that the node knew of when it wrote the marker, or 0. This
     /// includes tokens from a single server's files in the same directory.
     pub(super) token_floor: u64,
-    pub(super) standing: Standing,
+    pub(super) state: MarkerState,
     /// The minimum size of each of a member's log files, indexed by `Side`. The value is raised
     /// after the file grows, and lowered before it is truncated. Release 8ddc834 resets these sizes
     /// to zero at startup, before it truncates any file.
@@ -34,14 +34,14 @@ pub(crate) struct Marker {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Standing {
+pub(crate) enum MarkerState {
     /// The node is a member, and its log has this id.
     Member(Member, LogId),
     /// The slot may take part in the bootstrap of a further epoch, until this Unix time.
     Permit { until_milliseconds: u64 },
     /// The node has promised to take part in a bootstrap round, and has not become a member since.
     /// It keeps any permit, so that an interrupted round can be repeated.
-    Promised { round: u64, beginning: Beginning, permit_until_milliseconds: Option<u64> },
+    Promised { round: u64, epoch_start: EpochStart, permit_until_milliseconds: Option<u64> },
     /// The node has no log, because it gave up its membership or is still joining. After a restart,
     /// it joins as a new member.
     Retired,
@@ -52,7 +52,7 @@ pub(crate) enum Standing {
 pub(crate) struct Member {
     pub(crate) group: u64,
     pub(crate) node: NodeId,
-    pub(crate) beginning: Beginning,
+    pub(crate) epoch_start: EpochStart,
 }
 
 mod kind {
@@ -74,7 +74,7 @@ struct Fields {
     #[prost(fixed64, tag = "4")]
     group: u64,
     #[prost(fixed64, tag = "5")]
-    beginning_token_floor: u64,
+    epoch_token_floor: u64,
     #[prost(uint32, tag = "6")]
     old_lease_seconds: u32,
     #[prost(uint64, tag = "7")]
@@ -94,8 +94,8 @@ struct Fields {
 }
 
 impl Marker {
-    pub(super) const fn new(slot: u8, token_floor: u64, standing: Standing) -> Self {
-        Self { slot, token_floor, standing, log_sizes: [0; 2], first_sequence: 0 }
+    pub(super) const fn new(slot: u8, token_floor: u64, state: MarkerState) -> Self {
+        Self { slot, token_floor, state, log_sizes: [0; 2], first_sequence: 0 }
     }
 
     /// Writes the marker durably, and removes any legacy `life-*` file, which the marker
@@ -114,33 +114,33 @@ impl Marker {
     }
 
     fn encode(&self) -> Vec<u8> {
-        let of_round = |kind, group, beginning: Beginning| Fields {
+        let of_round = |kind, group, epoch_start: EpochStart| Fields {
             kind,
             group,
-            beginning_token_floor: beginning.token_floor,
-            old_lease_seconds: beginning.old_lease_seconds.into(),
-            foreign_lease_seconds: beginning.foreign_lease_seconds.into(),
+            epoch_token_floor: epoch_start.token_floor,
+            old_lease_seconds: epoch_start.old_lease_seconds.into(),
+            foreign_lease_seconds: epoch_start.foreign_lease_seconds.into(),
             ..Fields::default()
         };
 
-        let fields = match self.standing {
-            Standing::Member(Member { group, node, beginning }, log_id) => Fields {
+        let fields = match self.state {
+            MarkerState::Member(Member { group, node, epoch_start }, log_id) => Fields {
                 node: node.get(),
                 log_id: log_id.into(),
                 first_log_size_bytes: self.log_sizes[0],
                 second_log_size_bytes: self.log_sizes[1],
                 first_sequence: self.first_sequence,
-                ..of_round(kind::MEMBER, group, beginning)
+                ..of_round(kind::MEMBER, group, epoch_start)
             },
-            Standing::Permit { until_milliseconds } => Fields {
+            MarkerState::Permit { until_milliseconds } => Fields {
                 kind: kind::PERMIT,
                 permit_until_milliseconds: Some(until_milliseconds),
                 ..Fields::default()
             },
-            Standing::Promised { round, beginning, permit_until_milliseconds } => {
-                Fields { permit_until_milliseconds, ..of_round(kind::PROMISED, round, beginning) }
+            MarkerState::Promised { round, epoch_start, permit_until_milliseconds } => {
+                Fields { permit_until_milliseconds, ..of_round(kind::PROMISED, round, epoch_start) }
             }
-            Standing::Retired => Fields { kind: kind::RETIRED, ..Fields::default() },
+            MarkerState::Retired => Fields { kind: kind::RETIRED, ..Fields::default() },
         };
         let fields = Fields { slot: self.slot.into(), token_floor: self.token_floor, ..fields };
 
@@ -156,29 +156,29 @@ impl Marker {
     pub(super) fn decode(bytes: &[u8]) -> Option<Self> {
         let fields = Fields::decode_length_delimited(bytes).ok()?;
         let Fields { group, token_floor, permit_until_milliseconds, .. } = fields;
-        let beginning = Beginning {
-            token_floor: fields.beginning_token_floor,
+        let epoch_start = EpochStart {
+            token_floor: fields.epoch_token_floor,
             old_lease_seconds: fields.old_lease_seconds.try_into().ok()?,
             foreign_lease_seconds: fields.foreign_lease_seconds.try_into().ok()?,
         };
 
-        let standing = match fields.kind {
+        let state = match fields.kind {
             kind::MEMBER => {
-                let member = Member { group, node: NodeId::from_u64(fields.node)?, beginning };
-                Standing::Member(member, fields.log_id.try_into().ok()?)
+                let member = Member { group, node: NodeId::from_u64(fields.node)?, epoch_start };
+                MarkerState::Member(member, fields.log_id.try_into().ok()?)
             }
-            kind::PERMIT => Standing::Permit { until_milliseconds: permit_until_milliseconds? },
+            kind::PERMIT => MarkerState::Permit { until_milliseconds: permit_until_milliseconds? },
             kind::PROMISED => {
-                Standing::Promised { round: group, beginning, permit_until_milliseconds }
+                MarkerState::Promised { round: group, epoch_start, permit_until_milliseconds }
             }
-            kind::RETIRED => Standing::Retired,
+            kind::RETIRED => MarkerState::Retired,
             _ => return None,
         };
 
         let log_sizes = [fields.first_log_size_bytes, fields.second_log_size_bytes];
         let slot = fields.slot.try_into().ok()?;
         let first_sequence = fields.first_sequence;
-        Some(Self { slot, token_floor, standing, log_sizes, first_sequence })
+        Some(Self { slot, token_floor, state, log_sizes, first_sequence })
     }
 }
 

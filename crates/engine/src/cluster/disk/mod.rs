@@ -44,9 +44,9 @@ mod tests;
 
 pub use files::{FileId, Files, Side};
 pub use job::{Job, Outcome};
-pub(crate) use marker::{Member, Standing};
+pub(crate) use marker::{MarkerState, Member};
 pub use new_log::{Inheritance, write_new_log};
-pub use open::{Finding, OpenSettings, Restart, is_newer_marker, open};
+pub use open::{Finding, OpenSettings, StartupState, is_newer_marker, open};
 pub use permit::{newest_token, permit};
 pub use recovery::OpenError;
 pub use store::{Sizes, Store};

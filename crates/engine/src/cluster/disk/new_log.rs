@@ -8,7 +8,7 @@ use super::record::{Record, Snapshot};
 use super::store::Store;
 use crate::cluster::log::old_leases::begin_wait;
 use crate::cluster::log::replica::snapshot_prefix;
-use crate::peer::message::Beginning;
+use crate::peer::message::EpochStart;
 use crate::requests::Clients;
 use std::convert::Infallible;
 use std::io;
@@ -58,9 +58,9 @@ pub fn write_new_log<F: Files>(
     let write = Write { term: meta.term, commit: meta.index, ..Write::default() };
     let record = Record { write, time, token_last, restart_count: 0, version: settings.version };
     let snapshot = Snapshot { meta, form: Stored::Timed, time };
-    let beginning = Beginning { token_floor: token_last, ..Beginning::default() };
+    let epoch_start = EpochStart { token_floor: token_last, ..EpochStart::default() };
     // A single server has no peers to send its group id to, so any number will do.
-    let member = Member { group: settings.seed, node, beginning };
+    let member = Member { group: settings.seed, node, epoch_start };
 
     let mut store = Store::new(files, settings.slot, settings.sizes, settings.log_id);
     store.write_piece(0, &data)?;

@@ -10,7 +10,7 @@ use super::marker::{Member, SECTOR_SIZE_BYTES, checked_size};
 use super::record::{Record, Snapshot, membership};
 use crate::cluster::log::replica::snapshot_prefix;
 use crate::peer::convert::entry_from_wire;
-use crate::peer::message::Beginning;
+use crate::peer::message::EpochStart;
 use crate::peer::wire;
 use prost::Message;
 use std::io;
@@ -107,9 +107,12 @@ impl Stopped {
         };
 
         let old_lease_seconds = head.old_lease_seconds.try_into().ok()?;
-        let beginning =
-            Beginning { token_floor: head.token_floor, old_lease_seconds, ..Beginning::default() };
-        let member = Member { group: head.group, node: NodeId::from_u64(head.node)?, beginning };
+        let epoch_start = EpochStart {
+            token_floor: head.token_floor,
+            old_lease_seconds,
+            ..EpochStart::default()
+        };
+        let member = Member { group: head.group, node: NodeId::from_u64(head.node)?, epoch_start };
         let snapshot = Snapshot { meta, form: Stored::Timed, time };
         Some(Self { member, record, snapshot, data: file })
     }

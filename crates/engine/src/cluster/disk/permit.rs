@@ -2,12 +2,12 @@
 
 use super::files::Files;
 use super::log_file::Reader;
-use super::marker::{Marker, Standing};
+use super::marker::{Marker, MarkerState};
 use super::old_formats::life_file_floor;
 use super::open::Content;
 use super::record::Record;
 use super::recovery::OpenError;
-use crate::cluster::membership::past::{Permit, clock_floor};
+use crate::cluster::membership::slot_history::{Permit, clock_floor};
 
 /// Replaces a stopped node's marker with a permit, which abandons its log, and returns the permit's
 /// token floor. No entry is applied, so this works even if replaying the log crashes every node.
@@ -22,7 +22,7 @@ pub fn permit(files: &mut impl Files, slot: u8, unix_milliseconds: u64) -> Resul
     let known = token_of(content, files)?.max(life_file_floor(files, slot)?.unwrap_or(0));
     let Permit { token_floor, until_milliseconds } =
         Permit::new(known.max(clock_floor(unix_milliseconds)), unix_milliseconds);
-    Marker::new(slot, token_floor, Standing::Permit { until_milliseconds }).write(files)?;
+    Marker::new(slot, token_floor, MarkerState::Permit { until_milliseconds }).write(files)?;
     Ok(token_floor)
 }
 
@@ -37,7 +37,7 @@ pub fn newest_token(files: &mut impl Files) -> Result<u64, OpenError> {
 
 fn token_of(content: Content, files: &mut impl Files) -> Result<u64, OpenError> {
     Ok(match content {
-        Content::Marker(Marker { token_floor, standing: Standing::Member(_, id), .. }) => {
+        Content::Marker(Marker { token_floor, state: MarkerState::Member(_, id), .. }) => {
             let newest = Reader::new(files, id)?.newest_from(files, 0)?;
             let record = newest.and_then(|found| Record::decode(&found.bytes));
             record.map_or(token_floor, |(record, _)| record.token_last.max(token_floor))

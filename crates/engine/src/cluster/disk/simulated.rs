@@ -2,7 +2,7 @@
 //! keeps its page cache when a process ends, and drops the changes of a failed sync.
 
 use super::files::{FileId, Files, Side};
-use super::marker::{Marker, SECTOR_SIZE_BYTES, Standing};
+use super::marker::{Marker, MarkerState, SECTOR_SIZE_BYTES};
 use super::open::Content;
 use std::cell::{RefCell, RefMut};
 use std::collections::{BTreeMap, BTreeSet};
@@ -162,7 +162,7 @@ impl SimulatedFiles {
     /// Whether the marker belongs to a member, and its log files haven't been truncated.
     pub(crate) fn has_member(&self) -> bool {
         let directory = self.directory();
-        matches!(directory.marker(), Some(Marker { standing: Standing::Member(..), .. }))
+        matches!(directory.marker(), Some(Marker { state: MarkerState::Member(..), .. }))
             && !directory.is_cut()
     }
 

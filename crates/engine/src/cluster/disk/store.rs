@@ -4,7 +4,7 @@ use super::files::{FileId, Files, Side};
 use super::job::{Job, Outcome, Step};
 use super::log_file::Writer;
 use super::log_space::LogSpace;
-use super::marker::{LogId, Marker, Member, SECTOR_SIZE_BYTES, Standing};
+use super::marker::{LogId, Marker, MarkerState, Member, SECTOR_SIZE_BYTES};
 use super::record::{BLOCK_SIZE_BYTES, Base, Record, Snapshot};
 use crate::limits::{LOG_FILE_SIZE_BYTES, LOG_SIZE_PER_STORED_SNAPSHOT, SNAPSHOT_PIECE_SIZE_BYTES};
 use std::io;
@@ -195,8 +195,8 @@ impl<F: Files> Store<F> {
     fn reopen_directory(&mut self) -> io::Result<()> {
         let mut files = self.files.open_again()?;
         if let Some(mut marker) = self.marker {
-            if let Standing::Member(..) = marker.standing {
-                marker.standing = Standing::Retired;
+            if let MarkerState::Member(..) = marker.state {
+                marker.state = MarkerState::Retired;
             }
             marker.write(&mut files)?;
             self.write_marker(marker, None)?;
@@ -208,7 +208,7 @@ impl<F: Files> Store<F> {
     /// Raises the marker's token floor to at least `token_floor_min`. Permits and promises keep
     /// their floor, because the next epoch's tokens are derived from it.
     pub(super) fn raise_floor(&self, mut marker: Marker) -> Marker {
-        if matches!(marker.standing, Standing::Member(..) | Standing::Retired) {
+        if matches!(marker.state, MarkerState::Member(..) | MarkerState::Retired) {
             marker.token_floor = marker.token_floor.max(self.token_floor_min);
         }
         marker
@@ -268,9 +268,9 @@ impl<F: Files> Store<F> {
             }
         }
 
-        let token_floor = member.beginning.token_floor.max(record.token_last);
-        let standing = Standing::Member(member, self.next_log_id);
-        let space = LogSpace::new(self.raise_floor(Marker::new(self.slot, token_floor, standing)));
+        let token_floor = member.epoch_start.token_floor.max(record.token_last);
+        let state = MarkerState::Member(member, self.next_log_id);
+        let space = LogSpace::new(self.raise_floor(Marker::new(self.slot, token_floor, state)));
         let mut log = Writer::new(self.next_log_id, space);
         log.space.grow(&mut self.files, Side::Second, self.sizes.log_space_bytes(0))?;
 

@@ -45,9 +45,9 @@ fn append(store: &mut Store<SimulatedFiles>, record: Record) -> std::io::Result<
 fn leases_go_on_from_the_time_of_their_records() {
     let (files, _) = written(&sample());
     for restart_count in 1..4 {
-        let (_, restart) = open(files.clone(), &SETTINGS, NOW).expect("it starts");
-        let resumed = restart.resumed.expect("a member");
-        assert_eq!((restart.finding, resumed.restart_count), (WHOLE, restart_count));
+        let (_, startup) = open(files.clone(), &SETTINGS, NOW).expect("it starts");
+        let resumed = startup.resumed.expect("a member");
+        assert_eq!((startup.finding, resumed.restart_count), (WHOLE, restart_count));
         // The first one began two seconds before the last record.
         let left = lease_time(8) - Duration::from_secs(RECORD_COUNT - 1);
         assert_eq!(resumed.replica.table().next_deadline(), Some(NOW.after(left)));
@@ -72,9 +72,9 @@ fn entries_beyond_the_commit_index_are_kept_and_not_applied() {
     let mut record = record(RECORD_COUNT + 1);
     record.write.commit -= 1;
     append(&mut store, record).expect("the disk works");
-    let (_, restart) = open(files, &SETTINGS, NOW).expect("it starts");
-    let log = restart.resumed.expect("a member").log.status();
-    assert_eq!((restart.finding, log.applied + 1), (WHOLE, log.last));
+    let (_, startup) = open(files, &SETTINGS, NOW).expect("it starts");
+    let log = startup.resumed.expect("a member").log.status();
+    assert_eq!((startup.finding, log.applied + 1), (WHOLE, log.last));
 }
 
 #[test]
@@ -306,8 +306,8 @@ fn a_log_without_its_marker_is_void() {
     for marker in [None, Some(Vec::new())] {
         let (files, _) = written(&sample());
         files.directory().set(FileId::Marker, marker);
-        let (_, restart) = open(files, &SETTINGS, NOW).expect("it starts");
-        assert!(restart.finding == Finding::NoLog && restart.past.was_member);
+        let (_, startup) = open(files, &SETTINGS, NOW).expect("it starts");
+        assert!(startup.finding == Finding::NoLog && startup.history.was_member);
     }
 }
 
@@ -356,9 +356,9 @@ fn a_newer_version_a_read_error_and_too_little_memory_change_nothing() {
 fn the_directory_of_another_slot_is_neither_used_nor_given_up() {
     let (mut files, _) = written(&sample());
     let before = contents(&files);
-    let (_, restart) =
+    let (_, startup) =
         open(files.clone(), &OpenSettings { slot: 2, ..SETTINGS }, NOW).expect("it starts");
-    assert_eq!(restart.finding, Finding::OtherSlot(SETTINGS.slot));
+    assert_eq!(startup.finding, Finding::OtherSlot(SETTINGS.slot));
     assert!(matches!(permit(&mut files, 2, 0), Err(OpenError::Slot(1))));
     assert_eq!(contents(&files), before);
 }
@@ -368,8 +368,8 @@ fn a_permit_has_the_newest_token_or_the_clock() {
     for (unix_milliseconds, floor) in [(0, RECORD_COUNT), (1, 1 << 20)] {
         let mut files = changed(FileId::Snapshot(Side::First), Vec::clear);
         assert_eq!(permit(&mut files, SETTINGS.slot, unix_milliseconds).expect("its own"), floor);
-        let (_, restart) = open(files, &SETTINGS, NOW).expect("it starts");
-        assert_eq!(restart.past.permit.map(|permit| permit.token_floor), Some(floor));
+        let (_, startup) = open(files, &SETTINGS, NOW).expect("it starts");
+        assert_eq!(startup.history.permit.map(|permit| permit.token_floor), Some(floor));
     }
 }
 
@@ -434,13 +434,14 @@ fn another_identity_learns_how_long_the_leases_may_run_and_changes_nothing() {
 #[test]
 fn a_life_file_counts_after_a_delay_and_never_beside_a_marker() {
     let crashed = of_version_4("crashed");
-    let (_, Restart { past, .. }) = open(crashed.clone(), &SETTINGS, NOW).expect("it starts");
-    assert!(past.permit.is_some() && past.next_epoch_from > NOW);
+    let (_, StartupState { history, .. }) =
+        open(crashed.clone(), &SETTINGS, NOW).expect("it starts");
+    assert!(history.permit.is_some() && history.next_epoch_from > NOW);
 
     let life = crashed.directory().content(FileId::Life).map(Vec::from);
     let damaged = changed(LOG, Vec::clear);
     damaged.directory().set(FileId::Life, life);
-    assert_eq!(open(damaged, &SETTINGS, NOW).expect("it starts").1.past.permit, None);
+    assert_eq!(open(damaged, &SETTINGS, NOW).expect("it starts").1.history.permit, None);
 }
 
 #[test]

@@ -64,7 +64,7 @@ impl Versions {
     }
 
     /// Records the version of a linked process that has sent a message as the member `node`.
-    pub(crate) fn note(&mut self, slot: u8, incarnation: u64, node: NodeId) {
+    pub(crate) fn record_sender(&mut self, slot: u8, incarnation: u64, node: NodeId) {
         if let Some(version) = self.of_process(slot, incarnation) {
             self.nodes.insert(node, version);
         }

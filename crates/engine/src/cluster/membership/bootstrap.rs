@@ -21,13 +21,13 @@
 
 mod reasons;
 
-use super::past::{BootstrapSettings, Past, Permit, Promise};
+use super::slot_history::{BootstrapSettings, Permit, Promise, SlotHistory};
 use crate::cluster::log::old_leases::lease_seconds_for;
 use crate::limits::{
     BOOTSTRAP_ROUND_TIME_MAX, JOIN_REQUEST_PAUSE, LIFE_TOKEN_COUNT_MAX, PEER_STATUS_TIME_MAX,
     STATUS_PAUSE,
 };
-use crate::peer::message::{Beginning, FreshStatus, LifeRecord, PeerMessage, PeerStatus};
+use crate::peer::message::{EpochRecord, EpochStart, FreshStatus, PeerMessage, PeerStatus};
 use ticketing_lock_core::Instant;
 use ticketing_lock_core::limits::LEASE_SECONDS_MAX;
 use ticketing_raft_log::NodeId;
@@ -45,7 +45,7 @@ const ROUND_STEP: u64 = 1 << 32;
 #[allow(clippy::large_enum_variant, reason = "actions are rare, and most of them are messages")]
 pub(crate) enum Action {
     /// Start the log as one of the first members.
-    Bootstrap { group: u64, node: NodeId, voters: Vec<NodeId>, beginning: Beginning },
+    Bootstrap { group: u64, node: NodeId, voters: Vec<NodeId>, epoch_start: EpochStart },
     /// Start the log as a learner that the leader has admitted.
     Join { group: u64, node: NodeId, token_floor: u64 },
     /// Record this promise in the state directory, before any further message is sent.
@@ -88,13 +88,13 @@ enum Phase {
 #[cfg_attr(test, derive(Hash))]
 struct Founders {
     incarnations: Vec<u64>,
-    beginning: Beginning,
+    epoch_start: EpochStart,
 }
 
 impl Founders {
     fn commit(&self, round: u64) -> PeerMessage {
-        let Self { incarnations, beginning } = self.clone();
-        PeerMessage::Commit { round, incarnations, beginning }
+        let Self { incarnations, epoch_start } = self.clone();
+        PeerMessage::Commit { round, incarnations, epoch_start }
     }
 }
 
@@ -112,7 +112,7 @@ struct Round {
 #[cfg_attr(test, derive(Clone, Hash))]
 pub(crate) struct Bootstrap {
     settings: BootstrapSettings,
-    past: Past,
+    history: SlotHistory,
     phase: Phase,
     peers: Vec<Option<Peer>>,
     round: Option<Round>,
@@ -129,10 +129,10 @@ pub(crate) struct Bootstrap {
 }
 
 impl Bootstrap {
-    pub(crate) fn new(settings: BootstrapSettings, past: Past, now: Instant) -> Self {
+    pub(crate) fn new(settings: BootstrapSettings, history: SlotHistory, now: Instant) -> Self {
         Self {
             settings,
-            past,
+            history,
             phase: Phase::Fresh,
             peers: vec![None; usize::from(settings.slot_count)],
             round: None,
@@ -249,14 +249,14 @@ impl Bootstrap {
                     actions.push(Action::Join { group, node, token_floor });
                 }
             }
-            PeerMessage::Commit { round, incarnations, beginning } => {
+            PeerMessage::Commit { round, incarnations, epoch_start } => {
                 let incarnations = incarnations.clone();
-                let beginning = *beginning;
-                let founders = Founders { incarnations, beginning };
+                let epoch_start = *epoch_start;
+                let founders = Founders { incarnations, epoch_start };
                 self.receive_commit(slot, *round, founders, now, actions);
             }
-            PeerMessage::Prepare { round, incarnations, beginning } => {
-                self.receive_prepare(slot, *round, incarnations, *beginning, now, actions);
+            PeerMessage::Prepare { round, incarnations, epoch_start } => {
+                self.receive_prepare(slot, *round, incarnations, *epoch_start, now, actions);
             }
             PeerMessage::Promise { round } => {
                 self.receive_promise(slot, incarnation, *round, now, actions);
@@ -270,7 +270,7 @@ impl Bootstrap {
             PeerMessage::Status(status) => {
                 self.receive_status(slot, *status, own.leader_slot, now, actions);
             }
-            PeerMessage::GoesOn { .. }
+            PeerMessage::Resumed { .. }
             | PeerMessage::Join
             | PeerMessage::Raft { .. }
             | PeerMessage::Report(_) => {}
@@ -307,11 +307,11 @@ impl Bootstrap {
         // wait for the commit message: founders only resend it to the processes that it lists, and
         // only until they restart.
         if let (Phase::Fresh, PeerStatus::Member { group, .. }) = (&self.phase, status)
-            && let Some(Promise { round, beginning }) = self.past.promise
+            && let Some(Promise { round, epoch_start }) = self.history.promise
             && round == group
-            && self.may_take_part(round, beginning, now)
+            && self.may_take_part(round, epoch_start, now)
         {
-            let founders = Founders { incarnations: Vec::new(), beginning };
+            let founders = Founders { incarnations: Vec::new(), epoch_start };
             return self.start_cluster(round, founders, actions);
         }
 
@@ -331,10 +331,10 @@ impl Bootstrap {
     }
 
     fn start_round(&mut self, now: Instant, actions: &mut Vec<Action>) {
-        let Some(beginning) = self.beginning(now) else { return };
-        let last = self.past.promise.map_or(self.settings.incarnation, |promise| promise.round);
+        let Some(epoch_start) = self.epoch_start(now) else { return };
+        let last = self.history.promise.map_or(self.settings.incarnation, |promise| promise.round);
         let number = last.wrapping_add(ROUND_STEP);
-        self.promise(Promise { round: number, beginning }, now, actions);
+        self.promise(Promise { round: number, epoch_start }, now, actions);
 
         let mut incarnations: Vec<_> =
             self.peers.iter().map(|peer| peer.map_or(0, |peer| peer.incarnation)).collect();
@@ -345,11 +345,11 @@ impl Bootstrap {
 
         for slot in self.others() {
             let incarnations = incarnations.clone();
-            let prepare = PeerMessage::Prepare { round: number, incarnations, beginning };
+            let prepare = PeerMessage::Prepare { round: number, incarnations, epoch_start };
             actions.push(Action::Send(slot, prepare));
         }
 
-        let founders = Founders { incarnations, beginning };
+        let founders = Founders { incarnations, epoch_start };
         self.round = Some(Round { number, promised, founders, until });
     }
 
@@ -358,11 +358,11 @@ impl Bootstrap {
         slot: u8,
         round: u64,
         incarnations: &[u64],
-        beginning: Beginning,
+        epoch_start: EpochStart,
         now: Instant,
         actions: &mut Vec<Action>,
     ) {
-        let is_first = beginning.is_first();
+        let is_first = epoch_start.is_first();
         let may_promise = slot == COORDINATOR_SLOT
             // Without a link the promise could not be sent.
             && self.is_linked(slot)
@@ -370,24 +370,24 @@ impl Bootstrap {
             && self.names_this_process(incarnations)
             // The round must wait out any foreign leases in our directory. Coordinators up to
             // release 0.1.1 don't know about them.
-            && (!is_first || beginning.foreign_lease_seconds >= self.foreign_lease_seconds(now))
-            && if is_first { self.may_bootstrap(now) } else { now >= self.past.next_epoch_from };
+            && (!is_first || epoch_start.foreign_lease_seconds >= self.foreign_lease_seconds(now))
+            && if is_first { self.may_bootstrap(now) } else { now >= self.history.next_epoch_from };
         // A missed bootstrap only matters for the first epoch. A later epoch waits for all old
         // leases anyway.
         if !may_promise || is_first && self.may_have_missed(round, incarnations) {
             return;
         }
 
-        self.promise(Promise { round, beginning }, now, actions);
+        self.promise(Promise { round, epoch_start }, now, actions);
         actions.push(Action::Send(slot, PeerMessage::Promise { round }));
     }
 
     fn promise(&mut self, promise: Promise, now: Instant, actions: &mut Vec<Action>) {
-        self.past.promise = Some(promise);
-        self.past.was_member |= !promise.beginning.is_first();
+        self.history.promise = Some(promise);
+        self.history.was_member |= !promise.epoch_start.is_first();
         self.promised_until = now.after(BOOTSTRAP_ROUND_TIME_MAX);
         if self.settings.has_directory {
-            actions.push(Action::Record { promise, permit: self.past.permit });
+            actions.push(Action::Record { promise, permit: self.history.permit });
         }
     }
 
@@ -435,7 +435,7 @@ impl Bootstrap {
         for slot in self.others() {
             actions.push(Action::Send(slot, founders.commit(number)));
         }
-        if self.may_take_part(number, founders.beginning, now) {
+        if self.may_take_part(number, founders.epoch_start, now) {
             self.start_cluster(number, founders, actions);
         }
     }
@@ -454,9 +454,9 @@ impl Bootstrap {
         }
         // Accept a commit for the promised round at once. A commit that a founder resends for
         // another round is only accepted once the promised round has timed out.
-        let may_commit = self.past.promise.is_some_and(|promise| promise.round == round)
+        let may_commit = self.history.promise.is_some_and(|promise| promise.round == round)
             || slot != COORDINATOR_SLOT && now >= self.promised_until;
-        if may_commit && self.may_take_part(round, founders.beginning, now) {
+        if may_commit && self.may_take_part(round, founders.epoch_start, now) {
             self.start_cluster(round, founders, actions);
         }
     }
@@ -465,26 +465,28 @@ impl Bootstrap {
     /// enters a later epoch only after a majority has done so: its slot's real directory may come
     /// back, and must not find a majority that is unaware of this epoch. Until then, the other
     /// founders keep resending the commit.
-    fn may_take_part(&self, round: u64, beginning: Beginning, now: Instant) -> bool {
+    fn may_take_part(&self, round: u64, epoch_start: EpochStart, now: Instant) -> bool {
         let statuses = self.others().filter_map(|slot| self.status(slot, now));
         let members = statuses
             .filter(|status| matches!(status, PeerStatus::Member { group, .. } if *group == round));
-        beginning.is_first() || self.past.permit.is_some() || members.count() > self.peers.len() / 2
+        epoch_start.is_first()
+            || self.history.permit.is_some()
+            || members.count() > self.peers.len() / 2
     }
 
     fn start_cluster(&mut self, group: u64, founders: Founders, actions: &mut Vec<Action>) {
         let id = |slot| NodeId::new(FIRST_GENERATION, slot).expect("a slot of a cluster");
         let node = id(self.settings.slot);
         let voters = (0..self.settings.slot_count).map(id).collect();
-        let beginning = founders.beginning;
+        let epoch_start = founders.epoch_start;
         self.become_member(group, node, Some(founders));
-        actions.push(Action::Bootstrap { group, node, voters, beginning });
+        actions.push(Action::Bootstrap { group, node, voters, epoch_start });
     }
 
     fn become_member(&mut self, group: u64, node: NodeId, founders: Option<Founders>) {
         self.phase = Phase::Member { group, node, founders };
         self.round = None;
-        self.past = Past { was_member: true, ..Past::default() };
+        self.history = SlotHistory { was_member: true, ..SlotHistory::default() };
     }
 
     /// The member to ask for admission: the leader if it is known.
@@ -502,32 +504,32 @@ impl Bootstrap {
     /// Whether this process may bootstrap the first epoch. A promise in the state directory allows
     /// that even after the bootstrap window, because it shows that the slot started in time.
     fn may_bootstrap(&self, now: Instant) -> bool {
-        let has_begun = self.settings.has_directory && self.past.promise.is_some();
+        let has_begun = self.settings.has_directory && self.history.promise.is_some();
         (now < self.settings.bootstrap_until || has_begun)
-            && !self.past.was_member
+            && !self.history.was_member
             && !self.may_have_missed_bootstrap
     }
 
     /// This process's unexpired permit, in the form sent to peers. The lease fields stay empty,
     /// because a permit records no leases.
-    fn permit_record(&self, now: Instant) -> Option<LifeRecord> {
+    fn permit_record(&self, now: Instant) -> Option<EpochRecord> {
         let unix_milliseconds = self.settings.unix_milliseconds(now);
         let permit =
-            self.past.permit.filter(|permit| unix_milliseconds < permit.until_milliseconds)?;
-        Some(LifeRecord { token_floor: permit.token_floor, ..LifeRecord::default() })
+            self.history.permit.filter(|permit| unix_milliseconds < permit.until_milliseconds)?;
+        Some(EpochRecord { token_floor: permit.token_floor, ..EpochRecord::default() })
     }
 
     fn own_status(&self, now: Instant) -> FreshStatus {
         FreshStatus {
             may_bootstrap: self.may_bootstrap(now),
-            may_begin_again: now >= self.past.next_epoch_from,
+            may_begin_again: now >= self.history.next_epoch_from,
             record: self.permit_record(now),
             foreign_lease_seconds: Some(self.foreign_lease_seconds(now)),
         }
     }
 
     fn foreign_lease_seconds(&self, now: Instant) -> u8 {
-        lease_seconds_for(now.until(self.past.foreign_leases_until))
+        lease_seconds_for(now.until(self.history.foreign_leases_until))
     }
 
     /// The status of another slot, if its process is linked and not a member.
@@ -543,7 +545,7 @@ impl Bootstrap {
     }
 
     /// The starting parameters of the epoch to bootstrap, or `None` unless all processes are ready.
-    fn beginning(&self, now: Instant) -> Option<Beginning> {
+    fn epoch_start(&self, now: Instant) -> Option<EpochStart> {
         let others = self.others().map(|slot| self.fresh_status(slot, now));
         let all: Vec<_> = [Some(self.own_status(now))].into_iter().chain(others).collect();
         let all: Vec<_> = all.into_iter().collect::<Option<_>>()?;
@@ -555,8 +557,8 @@ impl Bootstrap {
             // An older release would ignore foreign leases if it became the leader. If one takes
             // part, delay the bootstrap itself until those leases have expired.
             let may_begin = foreign_lease_seconds == 0 || needs.all(|need| need.is_some());
-            let first = Beginning { token_floor: clock_floor, ..Beginning::default() };
-            return may_begin.then_some(Beginning { foreign_lease_seconds, ..first });
+            let first = EpochStart { token_floor: clock_floor, ..EpochStart::default() };
+            return may_begin.then_some(EpochStart { foreign_lease_seconds, ..first });
         }
 
         let records: Vec<_> = all.iter().filter_map(|status| status.record).collect();
@@ -567,10 +569,10 @@ impl Bootstrap {
         }
 
         let token_floor = floor.saturating_add(LIFE_TOKEN_COUNT_MAX).max(clock_floor);
-        Some(Beginning {
+        Some(EpochStart {
             token_floor,
             old_lease_seconds: LEASE_SECONDS_MAX,
-            ..Beginning::default()
+            ..EpochStart::default()
         })
     }
 

@@ -4,6 +4,6 @@ pub(crate) mod bootstrap;
 pub(crate) mod epoch;
 pub(crate) mod lineage;
 pub(crate) mod outlook;
-pub mod past;
+pub mod slot_history;
 pub mod slots;
 pub mod waiting;

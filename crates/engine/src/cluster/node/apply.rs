@@ -38,7 +38,7 @@ impl Node {
                     self.route(sessions, Cause::Release, event, now);
                 }
                 (Answer::Event(cause, event), _) => self.route(sessions, cause, event, now),
-                (Answer::Expired(session, held), _) => sessions.note_expiry(session, held, now),
+                (Answer::Expired(session, held), _) => sessions.record_expiry(session, held, now),
                 (Answer::Done(proposal), Some(leadership)) => {
                     leadership.entry_applied(proposal, &mut self.commits, now);
                 }
@@ -65,7 +65,7 @@ impl Node {
                 if let Some(limit) = BusyLimit::of(reason)
                     && sessions.is_open(owner.session)
                 {
-                    sessions.busy.note(limit, owner.session);
+                    sessions.busy.record(limit, owner.session);
                 }
                 Answered::Acquire
             }
@@ -157,7 +157,7 @@ impl Node {
             self.refuse_waiter(sessions, owner);
         }
         #[cfg(test)]
-        self.replica.note_skipped(owner, grant.token);
+        self.replica.record_skipped(owner, grant.token);
         self.abandon(grant);
     }
 

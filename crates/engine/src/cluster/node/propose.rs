@@ -70,7 +70,7 @@ impl Locks for Node {
     }
 
     #[cold]
-    fn note_refusal(
+    fn record_refusal(
         &mut self,
         sessions: &Sessions,
         session: SessionId,
@@ -142,7 +142,7 @@ impl Locks for Node {
             && knows_withdrawals
         {
             if target == owner {
-                sessions.get(owner.session).silence.note_probe();
+                sessions.get(owner.session).silence.record_probe();
             } else if target.session != owner.session {
                 self.end_session(sessions, target.session, EndReason::Withdrawn, now);
             }

@@ -2,7 +2,7 @@
 
 use super::directory::Directory;
 use crate::clock::unix_milliseconds;
-use crate::commands::authority::Authority;
+use crate::commands::authority::CertificateAuthority;
 use crate::commands::certificates::hosts_of_server;
 use crate::commands::random::{random, token};
 use crate::commands::url::Url;
@@ -24,7 +24,7 @@ pub(super) struct Plan {
     /// Open listeners that reserve the servers' client and peer ports.
     pub(super) ports: ReservedPorts,
     fingerprint: Option<[u8; 32]>,
-    authority: Option<PathBuf>,
+    ca: Option<PathBuf>,
 }
 
 impl Plan {
@@ -37,7 +37,7 @@ impl Plan {
     ) -> Result<Self, Box<dyn Error>> {
         let servers = Vec::new();
         let ports = ReservedPorts::default();
-        let mut plan = Self { servers, ports, fingerprint: None, authority: None };
+        let mut plan = Self { servers, ports, fingerprint: None, ca: None };
 
         for slot in 0..count {
             let socket = directory.join(&format!("admin-{slot}"));
@@ -78,11 +78,11 @@ impl Plan {
     pub(super) fn secure(&mut self, directory: &Directory) -> Result<(), Box<dyn Error>> {
         let hosts = hosts_of_server(HOSTS)?;
         let token = token()?;
-        let authority = Authority::new(unix_milliseconds() / 1_000)?;
-        self.authority = Some(directory.write("ca.pem", authority.certificate())?);
+        let ca = CertificateAuthority::new(unix_milliseconds() / 1_000)?;
+        self.ca = Some(directory.write("ca.pem", ca.certificate())?);
 
         for (slot, server) in self.servers.iter_mut().enumerate() {
-            let node = authority.certify(slot, &hosts)?;
+            let node = ca.certify(slot, &hosts)?;
             let file =
                 directory.write(&format!("node-{slot}.pem"), &(node.certificate + &node.key));
             server.token = Some(token.parse()?);
@@ -91,7 +91,7 @@ impl Plan {
             if server.cluster_id.is_some() {
                 server.peer_tls_cert.clone_from(&server.tls_cert);
                 server.peer_tls_key.clone_from(&server.tls_cert);
-                server.peer_tls_ca.clone_from(&self.authority);
+                server.peer_tls_ca.clone_from(&self.ca);
             }
         }
         Ok(())
@@ -111,15 +111,15 @@ impl Plan {
             ("TICKETING_ADDRESSES", Some(url.addresses.join(","))),
             ("TICKETING_FINGERPRINT", url.fingerprint.map(|bytes| hex(&bytes))),
             ("TICKETING_TOKEN", url.token.map(Into::into)),
-            ("TICKETING_TLS", url.authority.is_none().then(|| "off".into())),
-            ("TICKETING_TLS_CA", url.authority.map(Into::into)),
-            ("TICKETING_TLS_SERVER_NAME", url.authority.map(|_| Ipv4Addr::LOCALHOST.to_string())),
+            ("TICKETING_TLS", url.ca.is_none().then(|| "off".into())),
+            ("TICKETING_TLS_CA", url.ca.map(Into::into)),
+            ("TICKETING_TLS_SERVER_NAME", url.ca.map(|_| Ipv4Addr::LOCALHOST.to_string())),
         ];
         Ok(variables.into_iter().filter_map(|(name, value)| Some((name, value?))).collect())
     }
 
     fn target(&self) -> Result<Url<'_>, String> {
-        let authority = self.authority.as_deref().map(|path| {
+        let ca = self.ca.as_deref().map(|path| {
             path.to_str().ok_or_else(|| {
                 let path = visible_path(path);
                 format!("{path}: a URL needs a path in UTF-8; set TMPDIR to another directory")
@@ -129,7 +129,7 @@ impl Plan {
             token: self.servers[0].token.as_ref().map(|token| token.reveal()),
             addresses: self.servers.iter().map(|server| server.listen[0].to_string()).collect(),
             fingerprint: self.fingerprint,
-            authority: authority.transpose()?,
+            ca: ca.transpose()?,
         })
     }
 }

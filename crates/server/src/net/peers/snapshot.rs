@@ -137,7 +137,7 @@ mod tests {
     use crate::net::shared::engines::Engines;
     use crate::net::transport::credentials::{Current, PeerCredentials};
     use ticketing_auth::{ClusterId, PeerTokens};
-    use ticketing_engine::cluster::membership::past::BootstrapSettings;
+    use ticketing_engine::cluster::membership::slot_history::BootstrapSettings;
     use ticketing_engine::cluster::node::{Node, NodeSettings};
     use ticketing_engine::peer::message::PeerMessage;
     use ticketing_engine::requests::Engine;

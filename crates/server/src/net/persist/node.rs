@@ -39,17 +39,17 @@ pub(crate) fn restart(
     let token_floor_min = token_after_single(path);
     let opening = OpenSettings { token_floor_min, ..open_settings(&settings, log_id) };
     let opened = disk::open(files, &opening, now);
-    let (store, mut restart) = opened.map_err(|error| names.explain(error))?;
+    let (store, mut startup) = opened.map_err(|error| names.explain(error))?;
 
     if let Some(foreign) = foreign {
         warn!("{foreign}");
-        restart.wait_for_foreign_leases(now.after(foreign.time_left));
+        startup.wait_for_foreign_leases(now.after(foreign.time_left));
     }
-    match restart.finding {
-        Finding::Damaged(_) | Finding::OtherSlot(_) => warn!("{}", restart.finding),
-        Finding::NoLog | Finding::Resumed { .. } => info!("{}", restart.finding),
+    match startup.finding {
+        Finding::Damaged(_) | Finding::OtherSlot(_) => warn!("{}", startup.finding),
+        Finding::NoLog | Finding::Resumed { .. } => info!("{}", startup.finding),
     }
-    Ok((Node::restart(settings, restart, now), store))
+    Ok((Node::restart(settings, startup, now), store))
 }
 
 pub(super) fn open_settings(node: &NodeSettings, log_id: [u8; 32]) -> OpenSettings<'static> {

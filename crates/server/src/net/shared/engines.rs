@@ -157,8 +157,13 @@ impl Engines {
         either!(self, engine => engine.take_expiries(now))
     }
 
-    pub(crate) fn note_client(&mut self, session: SessionId, address: SocketAddr, is_short: bool) {
-        either!(self, engine => engine.note_client(session, address, is_short));
+    pub(crate) fn record_client(
+        &mut self,
+        session: SessionId,
+        address: SocketAddr,
+        is_short: bool,
+    ) {
+        either!(self, engine => engine.record_client(session, address, is_short));
     }
 
     pub(crate) fn free(&mut self, key: &[u8], token: Token, now: Instant) -> Option<ClientInfo> {

@@ -73,7 +73,7 @@ pub(crate) struct Shared {
     pub(crate) exit: tokio::sync::Notify,
     /// Read-locked while keys or waiters are listed in batches. This keeps the lock table from
     /// shrinking, which would move its entries.
-    pub(crate) places: tokio::sync::RwLock<()>,
+    pub(crate) table_layout: tokio::sync::RwLock<()>,
 }
 
 struct State {
@@ -139,7 +139,7 @@ impl Shared {
             proposals: tokio::sync::Notify::new(),
             snapshots_ready: tokio::sync::Notify::new(),
             exit: tokio::sync::Notify::new(),
-            places: tokio::sync::RwLock::new(()),
+            table_layout: tokio::sync::RwLock::new(()),
         }
     }
 
@@ -182,7 +182,7 @@ impl Shared {
             state.heard_at.resize(index + 1, now);
         }
         state.heard_at[index] = now;
-        state.engine.note_client(session, peer, memory::left_for_locks_bytes() == 0);
+        state.engine.record_client(session, peer, memory::left_for_locks_bytes() == 0);
         state.engine.open_as(session, login)?;
         self.turns.record_opened();
         Ok(())
@@ -356,7 +356,7 @@ impl Shared {
 
     /// Does one step of freeing the lock table's unused memory. Returns whether it made progress.
     pub(crate) fn shrink_step(&self) -> bool {
-        let Ok(_places) = self.places.try_write() else { return false };
+        let Ok(_table_layout) = self.table_layout.try_write() else { return false };
         self.change(|state, now| state.engine.shrink_step(memory::left_for_locks_bytes(), now))
     }
 

@@ -3,7 +3,7 @@
 use super::Bootstrap;
 use crate::cluster::log::old_leases::OldLeases;
 use crate::cluster::membership::outlook::Outlook;
-use crate::cluster::membership::past::NEVER;
+use crate::cluster::membership::slot_history::NEVER;
 use crate::cluster::membership::waiting::WaitReason;
 use ticketing_lock_core::{Instant, lease_time};
 
@@ -23,13 +23,13 @@ impl Bootstrap {
                 WaitReason::NoLink(vec![slot])
             }
         } else if !absent.is_empty() {
-            WaitReason::NoStatus { slots: absent, was_member: self.past.was_member }
+            WaitReason::NoStatus { slots: absent, was_member: self.history.was_member }
         } else if !unlinked.is_empty() {
             WaitReason::NoLink(unlinked)
         } else if let Some(seconds) = self.foreign_wait_before_bootstrap(now) {
             WaitReason::ForeignLeases(OldLeases::foreign(lease_time(seconds)))
-        } else if let Some(beginning) = self.beginning(now) {
-            if beginning.is_first() {
+        } else if let Some(epoch_start) = self.epoch_start(now) {
+            if epoch_start.is_first() {
                 WaitReason::Bootstrapping
             } else {
                 WaitReason::BeginningAgain
@@ -40,7 +40,7 @@ impl Bootstrap {
             WaitReason::MaybeBootstrapped
         } else if lost.len() < usize::from(self.settings.slot_count) {
             WaitReason::TooFewDirectories { lost }
-        } else if self.past.was_member {
+        } else if self.history.was_member {
             WaitReason::WasMember
         } else {
             WaitReason::CannotBootstrap
@@ -60,7 +60,7 @@ impl Bootstrap {
 
     /// Whether the state directory has locks that this process cannot use.
     pub(crate) fn has_unused_locks(&self) -> bool {
-        self.past.next_epoch_from == NEVER
+        self.history.next_epoch_from == NEVER
     }
 
     /// Assesses from the peers' statuses whether the cluster can recover. The outlook is unknown

@@ -21,7 +21,7 @@ fn bootstrap(round: &[u64]) -> Bootstrap {
         has_directory: false,
         unix_milliseconds_at_zero: 0,
     };
-    let mut bootstrap = Bootstrap::new(settings, Past::default(), NOW);
+    let mut bootstrap = Bootstrap::new(settings, SlotHistory::default(), NOW);
     link_all(&mut bootstrap, round);
     bootstrap
 }
@@ -51,7 +51,7 @@ fn promises_round(bootstrap: &mut Bootstrap, count: u64, incarnations: &[u64]) -
     let prepare = PeerMessage::Prepare {
         round,
         incarnations: incarnations.to_vec(),
-        beginning: Beginning::default(),
+        epoch_start: EpochStart::default(),
     };
     bootstrap.receive(
         COORDINATOR_SLOT,
@@ -135,9 +135,9 @@ fn no_further_epoch_begins_before_every_process_is_ready_for_it() {
     let round = [10, 11, OWN];
     let mut bootstrap = bootstrap(&round);
     let ready = NOW.after(Duration::from_secs(30));
-    bootstrap.past.next_epoch_from = ready;
-    let beginning = Beginning { token_floor: 1, old_lease_seconds: 1, ..Beginning::default() };
-    let prepare = PeerMessage::Prepare { round: 1, incarnations: round.to_vec(), beginning };
+    bootstrap.history.next_epoch_from = ready;
+    let epoch_start = EpochStart { token_floor: 1, old_lease_seconds: 1, ..EpochStart::default() };
+    let prepare = PeerMessage::Prepare { round: 1, incarnations: round.to_vec(), epoch_start };
     for (now, is_promised) in [(NOW, false), (ready, true)] {
         let (mut actions, own) = (Vec::new(), MemberState::default());
         bootstrap.receive(COORDINATOR_SLOT, round[0], &prepare, own, now, &mut actions);
@@ -151,12 +151,12 @@ fn a_round_that_would_not_outlast_the_foreign_leases_is_not_promised() {
     let round = [10, 11, OWN];
     let mut bootstrap = bootstrap(&round);
     let end = NOW.after(ticketing_lock_core::lease_time(30));
-    bootstrap.past.foreign_leases_until = end;
+    bootstrap.history.foreign_leases_until = end;
     for (now, seconds, is_promised) in
         [(NOW, 0, false), (NOW, 29, false), (NOW, 30, true), (end, 0, true)]
     {
-        let beginning = Beginning { foreign_lease_seconds: seconds, ..Beginning::default() };
-        let prepare = PeerMessage::Prepare { round: 1, incarnations: round.to_vec(), beginning };
+        let epoch_start = EpochStart { foreign_lease_seconds: seconds, ..EpochStart::default() };
+        let prepare = PeerMessage::Prepare { round: 1, incarnations: round.to_vec(), epoch_start };
         let (mut actions, own) = (Vec::new(), MemberState::default());
         bootstrap.receive(COORDINATOR_SLOT, round[0], &prepare, own, now, &mut actions);
         assert_eq!(!actions.is_empty(), is_promised, "{seconds} s");
@@ -184,8 +184,8 @@ fn the_first_epoch_waits_for_the_longest_foreign_lease_or_does_not_begin() {
                 (PeerMessage::Status(PeerStatus::Fresh(fresh)), MemberState::default());
             bootstrap.receive(slot, incarnation, &status, own, NOW, &mut Vec::new());
         }
-        let beginning = bootstrap.beginning(NOW);
-        assert_eq!(beginning.map(|first| first.foreign_lease_seconds), wait, "{needs:?}");
+        let epoch_start = bootstrap.epoch_start(NOW);
+        assert_eq!(epoch_start.map(|first| first.foreign_lease_seconds), wait, "{needs:?}");
         let is_held_up = matches!(bootstrap.waiting(NOW), WaitReason::ForeignLeases(_));
         assert_eq!(is_held_up, wait.is_none(), "{needs:?}");
     }

@@ -25,7 +25,7 @@ pub(crate) struct Promises {
 }
 
 impl Promises {
-    pub(crate) fn note_admissions(&mut self, locks: &View<'_>) {
+    pub(crate) fn record_admissions(&mut self, locks: &View<'_>) {
         for (incarnation, node) in
             locks.leadership.iter().flat_map(|own| own.admissions().admitted())
         {
@@ -57,7 +57,7 @@ impl Promises {
         }
     }
 
-    pub(crate) fn note_client(&mut self, locks: &View<'_>, session: SessionId, at: SocketAddr) {
+    pub(crate) fn record_client(&mut self, locks: &View<'_>, session: SessionId, at: SocketAddr) {
         if locks.replica.version() >= VERSION_WITHDRAWALS {
             self.clients.insert(session, at);
         }

@@ -18,11 +18,11 @@ impl Simulation {
                 self.lose_directory(slot);
             }
         }
-        let life_count = self.groups.len();
+        let epoch_count = self.groups.len();
         self.window = 0;
         self.crash_together(slots(crashed_count));
         self.run(WATCH_MICROSECONDS);
-        let is_over = self.leader().is_none() && self.groups.len() == life_count;
+        let is_over = self.leader().is_none() && self.groups.len() == epoch_count;
         assert!(is_over, "an identity goes on that is over\n{}", self.describe());
     }
 }

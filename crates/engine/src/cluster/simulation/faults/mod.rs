@@ -12,7 +12,7 @@ pub(super) mod severed;
 use crate::cluster::disk::Side;
 use crate::cluster::simulation::world::event::Event;
 use crate::cluster::simulation::world::{Process, Simulation};
-use crate::peer::message::{Beginning, FreshStatus, PeerMessage, PeerStatus};
+use crate::peer::message::{EpochStart, FreshStatus, PeerMessage, PeerStatus};
 use ticketing_raft_log::{Membership, SnapshotOutcome};
 use ticketing_test_models::network::LinkState;
 
@@ -194,7 +194,7 @@ impl Simulation {
                 PeerMessage::Prepare {
                     round: MISCONFIGURED,
                     incarnations,
-                    beginning: Beginning::default(),
+                    epoch_start: EpochStart::default(),
                 },
             ],
             _ => vec![fresh],

@@ -67,7 +67,7 @@ impl Simulation {
                 process.severed.insert(session, unread);
             }
         });
-        self.note_replies(incarnation, session, &out);
+        self.record_replies(incarnation, session, &out);
     }
 
     /// The server notices the end of the connection.

@@ -4,7 +4,7 @@ use crate::cluster::node::view::send_admitted;
 use crate::cluster::simulation::faults::MISCONFIGURED;
 use crate::cluster::simulation::world::Simulation;
 use crate::peer::hello::{PEER_VERSION, PeerProcess};
-use crate::peer::message::{Beginning, FreshStatus, PeerMessage, PeerStatus};
+use crate::peer::message::{EpochStart, FreshStatus, PeerMessage, PeerStatus};
 use ticketing_raft_log::NodeId;
 use ticketing_test_models::network::LinkState;
 
@@ -119,7 +119,7 @@ fn a_misconfigured_process_does_not_prevent_bootstrap() {
     let prepare = PeerMessage::Prepare {
         round: MISCONFIGURED,
         incarnations: vec![MISCONFIGURED; 3],
-        beginning: Beginning::default(),
+        epoch_start: EpochStart::default(),
     };
     for message in [fresh, late, prepare] {
         bootstraps_despite(0, 1, &message);

@@ -6,7 +6,7 @@ use crate::cluster::disk::{Member, Sizes};
 use crate::cluster::simulation::world::Simulation;
 use crate::cluster::simulation::world::directories::START_MICROSECONDS;
 use crate::peer::hello::PEER_VERSION;
-use crate::peer::message::Beginning;
+use crate::peer::message::EpochStart;
 use ticketing_lock_core::Instant;
 
 /// Returns a cluster and its leader, which has dropped the beginning of its log.
@@ -44,7 +44,7 @@ fn a_snapshot_for_the_disk_waits_for_the_one_for_a_peer() {
     assert!(simulation.run_until(|it| it.log_of(leader).has_snapshot_for_peer()));
     let (node, now) = (simulation.log_of(leader).id(), Instant::from_nanos(0));
     let mut journal = Journal::new(leader, PEER_VERSION, Sizes::USUAL, 0);
-    journal.bootstrap(Member { group: 1, node, beginning: Beginning::default() }, now);
+    journal.bootstrap(Member { group: 1, node, epoch_start: EpochStart::default() }, now);
     let mut exports = |simulation: &mut Simulation| {
         let mut view = simulation.slots[usize::from(leader)].as_mut().expect("leads").view_mut();
         (0..4).for_each(|_| journal.tick(view.log.as_deref_mut(), view.replica, now));

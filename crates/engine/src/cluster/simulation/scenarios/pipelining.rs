@@ -132,7 +132,7 @@ impl PipelinedClients {
             turn = process.engine.turn(session, &input, now, &mut out);
         });
         if !connection.reuses_ids {
-            self.simulation.note_replies(incarnation, session, &out);
+            self.simulation.record_replies(incarnation, session, &out);
         }
         let mut rest = &out[..];
         let rules = ReplyRules::Cluster { voter_count: 3 };

@@ -68,8 +68,8 @@ impl Simulation {
         }
         let session = process.engine.connect(random)?;
         let address = (random.to_be_bytes().map(u16::from), client as u16).into();
-        process.engine.note_client(session, address, false);
-        self.promises.note_client(&process.view(), session, address);
+        process.engine.record_client(session, address, false);
+        self.promises.record_client(&process.view(), session, address);
         process.sessions.insert(client, session);
         self.clients[client].connected(slot, session);
         for process in self.slots.iter().flatten() {
@@ -112,11 +112,11 @@ impl Simulation {
             outgoing.push(&out);
             return self.close(slot, incarnation, client, &outgoing);
         }
-        self.note_replies(incarnation, session, &out);
+        self.record_replies(incarnation, session, &out);
         self.reply(slot, incarnation, client, session, out);
     }
 
-    pub(crate) fn note_replies(&mut self, incarnation: u64, session: SessionId, replies: &[u8]) {
+    pub(crate) fn record_replies(&mut self, incarnation: u64, session: SessionId, replies: &[u8]) {
         let rules = ReplyRules::Cluster { voter_count: self.slots.len() as u8 };
         let mut rest = replies;
         while let Ok(Step::Complete { value, size }) = decode_reply(rest, rules) {

@@ -3,10 +3,10 @@
 use super::Simulation;
 use crate::cluster::disk::simulated::SimulatedFiles;
 use crate::cluster::disk::{
-    Finding, Inheritance, OpenError, OpenSettings, Restart, Store, newest_token, open,
+    Finding, Inheritance, OpenError, OpenSettings, StartupState, Store, newest_token, open,
     write_new_log,
 };
-use crate::cluster::membership::past::clock_floor;
+use crate::cluster::membership::slot_history::clock_floor;
 use crate::limits::LOST_LOG_TOKEN_COUNT;
 use crate::requests::{Clients, FinalState};
 use std::convert::Infallible;
@@ -54,7 +54,7 @@ impl StateFile {
         mut files: SimulatedFiles,
         settings: &OpenSettings<'_>,
         unix_milliseconds: u64,
-    ) -> Result<(Store<SimulatedFiles>, Restart), OpenError> {
+    ) -> Result<(Store<SimulatedFiles>, StartupState), OpenError> {
         if let Self::InLog { token_floor } = *self {
             let is_whole = files.has_member() && !files.directory().is_cut();
             let opened = open(files.clone(), settings, START)?;

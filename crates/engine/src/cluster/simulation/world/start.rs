@@ -5,9 +5,9 @@ use super::event::Event;
 use super::single::StateFile;
 use super::{Process, Simulation};
 use crate::cluster::disk::simulated::SimulatedFiles;
-use crate::cluster::disk::{FileId, Finding, OpenError, OpenSettings, Restart, Store, open};
+use crate::cluster::disk::{FileId, Finding, OpenError, OpenSettings, StartupState, Store, open};
 use crate::cluster::log::versions::VERSION_LONG_HOLDS;
-use crate::cluster::membership::past::BootstrapSettings;
+use crate::cluster::membership::slot_history::BootstrapSettings;
 use crate::cluster::node::view::{view, view_mut};
 use crate::cluster::node::{Node, NodeSettings};
 use crate::requests::Engine;
@@ -53,10 +53,10 @@ impl Simulation {
         };
         let (version, now) = (self.next_version(slot, has_marker), Instant::from_nanos(0));
         let (mut locks, writer) = if bootstrap.has_directory {
-            let Some((store, restart)) = self.open_directory(&settings, version) else {
+            let Some((store, startup)) = self.open_directory(&settings, version) else {
                 return self.world.after(RETRY_MICROSECONDS, Event::Start { slot });
             };
-            (Node::restart(settings, restart, now), Some(Writer { store, job: None }))
+            (Node::restart(settings, startup, now), Some(Writer { store, job: None }))
         } else {
             (Node::new(settings, now), None)
         };
@@ -78,7 +78,7 @@ impl Simulation {
         &mut self,
         node: &NodeSettings,
         version: u16,
-    ) -> Option<(Store<SimulatedFiles>, Restart)> {
+    ) -> Option<(Store<SimulatedFiles>, StartupState)> {
         let BootstrapSettings { slot, slot_count, incarnation, .. } = node.bootstrap;
         let is_cut = self.is_faulting && self.world.random.one_in(10);
         // A single server may found its log first.
@@ -105,10 +105,10 @@ impl Simulation {
         disk.files.faults().fuse = None;
         let is_damaged = disk.files.directory().is_cut();
         match opened {
-            Ok((_, Restart { finding: Finding::Resumed { .. }, .. })) if is_damaged => {
+            Ok((_, StartupState { finding: Finding::Resumed { .. }, .. })) if is_damaged => {
                 panic!("slot {slot} resumes with a log file that was cut")
             }
-            Ok((_, Restart { finding: Finding::Damaged(reason), .. })) if !is_damaged => {
+            Ok((_, StartupState { finding: Finding::Damaged(reason), .. })) if !is_damaged => {
                 panic!("slot {slot} is damaged without a bad sector: {reason}")
             }
             Ok(opened) => Some(opened),

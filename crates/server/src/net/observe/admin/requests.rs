@@ -15,7 +15,7 @@ use crate::net::shared::Shared;
 use crate::net::transport::credentials::CredentialStatus;
 use std::io;
 use std::time::Duration;
-use ticketing_engine::cluster::log::old_leases::is_of_clients;
+use ticketing_engine::cluster::log::old_leases::is_client_key;
 use ticketing_engine::requests::holders::Holders;
 use ticketing_lock_core::{Holder, KeyState, QueuePlace, Waiter};
 use ticketing_raft_log::Role;
@@ -108,13 +108,13 @@ fn knows_locks(shared: &Shared) -> bool {
 }
 
 async fn send_keys(operator: &mut Operator<'_>, shared: &Shared, prefix: &str) -> io::Result<()> {
-    let _places = shared.places.read().await;
+    let _table_layout = shared.table_layout.read().await;
     let mut place = Some(0);
     while let Some(from) = place {
         let mut lines = Vec::new();
         place = shared.read_locks(|table, clients, now| {
             let visit = |state: KeyState<'_>| {
-                if is_of_clients(&state) {
+                if is_client_key(&state) {
                     lines.push(key_line(&state, clients));
                 }
             };
@@ -135,7 +135,7 @@ async fn send_queue(operator: &mut Operator<'_>, shared: &Shared, key: &str) -> 
     let Some(first) = first else { return Ok(()) };
     operator.send(&[first]).await?;
 
-    let _places = shared.places.read().await;
+    let _table_layout = shared.table_layout.read().await;
     let mut place = Some(QueuePlace::default());
     while let Some(from) = place {
         let mut lines = Vec::new();
@@ -259,7 +259,7 @@ mod tests {
         let shared = Shared::new(Engines::Single(Box::new(engine)), clock);
         let mut sink = tokio::io::empty();
         let mut operator = Operator::new(&mut sink, Origin::Local { uid: None, pid: None });
-        let _no_reading = shared.places.write().await;
+        let _no_reading = shared.table_layout.write().await;
         let sent = timeout(ADMIN_WRITE_TIME_MAX, send_queue(&mut operator, &shared, "k")).await;
         assert!(matches!(sent, Ok(Ok(()))));
     }

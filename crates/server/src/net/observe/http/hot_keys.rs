@@ -10,7 +10,7 @@ use crate::limits::{
 use crate::net::shared::Shared;
 use serde::Serialize;
 use std::sync::Arc;
-use ticketing_engine::cluster::log::old_leases::is_of_clients;
+use ticketing_engine::cluster::log::old_leases::is_client_key;
 use ticketing_engine::requests::holders::Holders;
 use ticketing_lock_core::{Instant, KeyState, LockTable, QueuePlace};
 use ticketing_wire_codec::limits::WAIT_SECONDS_MAX;
@@ -97,7 +97,7 @@ impl HotKeys {
         }
 
         found.oldest_holders = shared.read_locks(|table, clients, now| {
-            let oldest = table.oldest_grants(now).filter(is_of_clients).take(PAGE_KEY_COUNT_MAX);
+            let oldest = table.oldest_grants(now).filter(is_client_key).take(PAGE_KEY_COUNT_MAX);
             oldest.map(|state| HotKey::new(&state, table, clients, now)).collect()
         });
         found

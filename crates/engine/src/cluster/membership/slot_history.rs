@@ -1,7 +1,7 @@
 //! What a process starts with: its settings, and what its state directory says.
 
 use crate::limits::{PERMIT_TIME, TOKENS_PER_MILLISECOND};
-use crate::peer::message::Beginning;
+use crate::peer::message::EpochStart;
 use ticketing_lock_core::Instant;
 
 /// A time that never comes. It keeps a process out of any new epoch while its directory holds
@@ -44,7 +44,7 @@ pub(crate) const fn clock_floor(unix_milliseconds: u64) -> u64 {
 /// What the state directory says about a process that has no log.
 #[derive(Clone, Copy, Debug, Default)]
 #[cfg_attr(test, derive(Hash))]
-pub(crate) struct Past {
+pub(crate) struct SlotHistory {
     /// Whether the slot has been a member. If so, it must never bootstrap the first epoch.
     pub(crate) was_member: bool,
     pub(crate) permit: Option<Permit>,
@@ -76,5 +76,5 @@ impl Permit {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct Promise {
     pub(crate) round: u64,
-    pub(crate) beginning: Beginning,
+    pub(crate) epoch_start: EpochStart,
 }
