@@ -43,7 +43,7 @@ pub(super) const OF_DISKS: &[Mutant] = &[
         name: "change-of-members-not-synced",
         package: LOG,
         file: "node/drive.rs",
-        right: "self.durability.note_change(entry.index)",
+        right: "self.durability.record_change(entry.index)",
         wrong: "()",
     },
     Mutant {
@@ -136,7 +136,7 @@ pub(super) const OF_DISKS: &[Mutant] = &[
         name: "new-marker-not-synced",
         package: ENGINE,
         file: "cluster/disk/marker.rs",
-        right: "«files.sync_names()»?",
+        right: "«files.sync_directory()»?",
         wrong: "Ok(())",
     },
     Mutant {
@@ -157,7 +157,7 @@ pub(super) const OF_DISKS: &[Mutant] = &[
         name: "log-file-shorter-than-it-was",
         package: ENGINE,
         file: "cluster/disk/recovery.rs",
-        right: "space.is_cut(files)?",
+        right: "space.is_truncated(files)?",
         wrong: "false",
     },
     Mutant {
@@ -192,8 +192,8 @@ pub(super) const OF_DISKS: &[Mutant] = &[
         name: "snapshot-for-the-disk-waits-for-any-transfer",
         package: ENGINE,
         file: "cluster/disk/journal.rs",
-        right: "self.is_attached && !self.is_snapshot_overdue",
-        wrong: "self.is_attached",
+        right: "self.can_append && !self.is_snapshot_overdue",
+        wrong: "self.can_append",
     },
     Mutant {
         name: "installed-snapshot-not-written",
@@ -272,7 +272,7 @@ pub(super) const OF_DISKS: &[Mutant] = &[
         name: "exit-keeps-the-log",
         package: ENGINE,
         file: "cluster/node/mod.rs",
-        right: "journal.mark(standing, token_floor)",
+        right: "journal.mark(state, token_floor)",
         wrong: "()",
     },
     Mutant {
@@ -329,14 +329,14 @@ pub(super) const OF_DISKS: &[Mutant] = &[
         name: "permit-never-expires",
         package: ENGINE,
         file: "cluster/membership/bootstrap.rs",
-        right: "unix_milliseconds < it.until_milliseconds",
+        right: "unix_milliseconds < permit.until_milliseconds",
         wrong: "true",
     },
     Mutant {
         name: "promise-forgets-the-permit",
         package: ENGINE,
         file: "cluster/membership/bootstrap.rs",
-        right: "promise, permit: «self.past.permit»",
+        right: "promise, permit: «self.history.permit»",
         wrong: "None",
     },
     Mutant {
@@ -350,14 +350,14 @@ pub(super) const OF_DISKS: &[Mutant] = &[
         name: "durable-member-gives-up",
         package: ENGINE,
         file: "cluster/node/members.rs",
-        right: "&& «self.replica.version() < VERSION_DURABLE»",
+        right: "«self.replica.version() < VERSION_DURABLE»\n            && self.bootstrap",
         wrong: "true",
     },
     Mutant {
         name: "terms-do-not-lift-tokens",
         package: ENGINE,
         file: "cluster/node/drive.rs",
-        right: "self.lift_tokens(now)",
+        right: "self.raise_token_floor(now)",
         wrong: "()",
     },
     Mutant {

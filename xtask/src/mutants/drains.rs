@@ -91,7 +91,7 @@ pub(super) const OF_DRAINS: &[Mutant] = &[
         name: "drain-learnt-only-from-the-leader",
         package: ENGINE,
         file: "cluster/node/members.rs",
-        right: "report.drain.filter(|_| «is_own_group»)",
+        right: "«is_own_group» && let Some(drain)",
         wrong: "is_own_group && self.leader_slot == Some(slot)",
     },
     Mutant {

@@ -7,7 +7,7 @@ pub(super) const OF_LINE: &[Mutant] = &[
         name: "note-ignored",
         package: ENGINE,
         file: "requests/intake.rs",
-        right: "self.sessions.get(session).notes.add(note, &mut self.queue_clock, now)",
+        right: "self.sessions.get(session).queue_hints.add(note, &mut self.queue_clock, now)",
         wrong: "_ = note",
     },
     Mutant {
@@ -38,7 +38,7 @@ pub(super) const OF_LINE: &[Mutant] = &[
         name: "note-taken-by-any-acquire",
         package: ENGINE,
         file: "requests/queue_position.rs",
-        right: "*noted == request_id",
+        right: "*hinted == request_id",
         wrong: "true",
     },
     Mutant {
@@ -52,7 +52,7 @@ pub(super) const OF_LINE: &[Mutant] = &[
         name: "offset-kept-for-ever",
         package: ENGINE,
         file: "requests/queue_position.rs",
-        right: "now.after(NOTE_OFFSET_KEEP_TIME)",
+        right: "now.after(HINT_OFFSET_KEEP_TIME)",
         wrong: "Instant::from_nanos(u64::MAX)",
     },
     Mutant {
@@ -73,7 +73,7 @@ pub(super) const OF_LINE: &[Mutant] = &[
         name: "waiter-not-sorted-in",
         package: TABLE,
         file: "store/order.rs",
-        right: "self.sort_in(nodes, keys, waiter, since)",
+        right: "self.sort_into_queues(nodes, keys, waiter, since)",
         wrong: "()",
     },
     Mutant {
@@ -101,7 +101,7 @@ pub(super) const OF_LINE: &[Mutant] = &[
         name: "snapshot-loses-the-since",
         package: TABLE,
         file: "snapshot/mod.rs",
-        right: "store.has_dated_waiters()",
+        right: "store.has_enqueue_times()",
         wrong: "false",
     },
     Mutant {

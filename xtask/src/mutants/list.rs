@@ -227,7 +227,7 @@ pub(super) const OF_CLUSTER: &[Mutant] = &[
         name: "successor-does-not-name-earlier-processes",
         package: ENGINE,
         file: "cluster/node/members.rs",
-        right: "self.send(slot, PeerMessage::GoesOn { group, node, earlier })",
+        right: "self.send(slot, PeerMessage::Resumed { group, node, earlier })",
         wrong: "drop((group, node, earlier))",
     },
     // Epochs
@@ -249,8 +249,8 @@ pub(super) const OF_CLUSTER: &[Mutant] = &[
         name: "next-epoch-begins-with-a-minority-of-directories",
         package: ENGINE,
         file: "cluster/membership/bootstrap.rs",
-        right: "records.len() > all.len() / 2",
-        wrong: "true",
+        right: "records.len() <= all.len() / 2",
+        wrong: "false",
     },
     Mutant {
         name: "survivor-never-gives-up",
@@ -307,7 +307,7 @@ pub(super) const OF_CLUSTER: &[Mutant] = &[
         name: "memory-of-followers-ignored",
         package: ENGINE,
         file: "cluster/node/members.rs",
-        right: "self.capacity.note(slot, size_bytes, report.load, &self.replica)",
+        right: "self.capacity.record(slot, size_bytes, report.load, &self.replica)",
         wrong: "()",
     },
     Mutant {
