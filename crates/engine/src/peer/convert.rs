@@ -356,7 +356,8 @@ fn raft_to_wire(group: u64, message: Message) -> Option<wire::Raft> {
         }
     };
 
-    let (from, to) = (message.from.get(), message.to.get());
+    let from = message.from.get();
+    let to = message.to.get();
     Some(wire::Raft { group, from, to, term: message.term, body: Some(body) })
 }
 

@@ -36,7 +36,8 @@ pub(super) const SETTINGS: OpenSettings<'static> = OpenSettings {
 
 /// A record that grants one more key at second `number`, and commits that.
 pub(super) fn record(number: u64) -> Record {
-    let (mut batch, key) = (Batch::default(), number.to_be_bytes());
+    let mut batch = Batch::default();
+    let key = number.to_be_bytes();
     let owner = Owner { session: SessionId::new(1, 1), request_id: number };
     let command =
         Command::Acquire { owner, wait_seconds: 0, lease_seconds: 8, keys: &[&key], since: 0 };
@@ -112,8 +113,8 @@ pub(crate) fn exercise(bytes: &[u8]) {
             files.directory().set(FileId::Marker, Some(marker));
         }
         (3, [high, low, rest @ ..]) => {
-            let (side, offset) = (Side::BOTH[usize::from(choice / 4 % 2)], [*high, *low]);
-            let offset = u64::from(u16::from_be_bytes(offset));
+            let side = Side::BOTH[usize::from(choice / 4 % 2)];
+            let offset = u64::from(u16::from_be_bytes([*high, *low]));
             files.write(FileId::Log(side), offset, rest).expect("the disk works");
         }
         _ => {}

@@ -74,7 +74,9 @@ pub(crate) async fn watch(shared: Arc<Shared>) {
         let now = shared.now();
         let total = busy.get(BusyLimit::Keys).count + busy.get(BusyLimit::Memory).count;
         if std::mem::replace(&mut refusal_count, total) == total {
-            shared.most_keys.lock().take_if(|_| now >= valid_until);
+            if now >= valid_until {
+                *shared.most_keys.lock() = None;
+            }
             continue;
         }
 
