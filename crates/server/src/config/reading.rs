@@ -12,7 +12,7 @@ use std::ffi::OsString;
 /// The subcommands that need valid server settings. `None` stands for running the server itself.
 const SERVER_COMMANDS: [Option<&str>; 2] = [None, Some("check")];
 /// Boolean flags that mean `true` when given without a value.
-const SWITCHES: [&str; 2] = ["--durable", "--long-holds"];
+const SWITCHES: [&str; 3] = ["--auto-step-down", "--durable", "--long-holds"];
 
 /// The parsed arguments and all errors. Invalid settings are left out, so that the remaining ones
 /// can still be checked.
