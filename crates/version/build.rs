@@ -4,7 +4,7 @@ use std::env;
 use std::path::Path;
 use std::process::Command;
 
-/// The environment variable that supplies the commit when building outside a Git repository.
+/// The environment variable that overrides the commit, such as for a build without Git.
 const VARIABLE: &str = "SOURCE_COMMIT";
 const ROOT: &str = "../..";
 /// The hash is shortened to a fixed length to keep builds reproducible. Git's own abbreviation

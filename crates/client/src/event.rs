@@ -52,8 +52,8 @@ pub enum Event<'a> {
         /// A human-readable description of the cause.
         reason: &'a str,
     },
-    /// A release has finished. This includes releases in the background, such as that of a dropped
-    /// ticket.
+    /// A release has finished or timed out, including that of a dropped ticket. The background
+    /// retries that follow a timeout report no further event.
     Released {
         /// The keys of the lock.
         keys: Vec<&'a str>,

@@ -39,9 +39,9 @@ pub(crate) const STEP_SLOW: Duration = Duration::from_millis(250);
 pub(crate) const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 /// Timeout for the TLS and protocol handshakes together. Protocol, "Connection".
 pub(crate) const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
-/// First pause before reconnecting.
+/// Initial reconnect back-off, before jitter.
 pub(crate) const BACKOFF_MIN: Duration = Duration::from_millis(100);
-/// Longest pause before reconnecting.
+/// Maximum reconnect back-off, before jitter.
 pub(crate) const BACKOFF_MAX: Duration = Duration::from_millis(3_200);
 /// A session at least this long resets the back-off.
 pub(crate) const GOOD_SESSION: Duration = Duration::from_secs(1);
@@ -69,8 +69,8 @@ pub(crate) const WARNING_PERIOD: Duration = Duration::from_secs(60);
 pub(crate) const PROBE_PERIOD: Duration = Duration::from_secs(1);
 /// Minimum time between two scans for overdue requests.
 pub(crate) const SWEEP_PERIOD: Duration = Duration::from_millis(100);
-/// Total time for the attempts of a release, of a long hold's first renewal, or of a withdrawal
-/// that no caller is waiting for. Background retries come on top.
+/// Timeout across all attempts of a release, of a long hold's first renewal, or of a withdrawal
+/// that no caller is waiting for. Releases and withdrawals are then retried in the background.
 pub(crate) const RELEASE_WINDOW: Duration = Duration::from_secs(5);
 /// Time to wait for an answer before the release is sent again.
 pub(crate) const RELEASE_ATTEMPT: Duration = Duration::from_secs(2);
@@ -87,7 +87,7 @@ pub(crate) const BACKGROUND_RETRY_COUNT_MAX: usize = 16_384;
 pub(crate) const SILENCE_MAX: Duration = Duration::from_secs(2);
 /// A connection that is suspected of being dead is closed unless it receives a byte in this time.
 pub(crate) const SUSPICION: Duration = Duration::from_millis(500);
-/// If a timer fires more than this late, we assume that the process was paused.
+/// If a timer is late by more than this, we assume that the process was paused.
 pub(crate) const TIMER_DELAY_MAX: Duration = Duration::from_millis(500);
 /// If the wall clock gains more than this on the monotonic clock, we assume that the machine was
 /// suspended.

@@ -59,7 +59,8 @@ pub const NONCE_SIZE_BYTES: usize = 16;
 pub const WITHDRAWAL_KEY_SIZE_BYTES: usize = 1 + 2 * NONCE_SIZE_BYTES;
 /// Size of the proof with which a client authenticates, an HMAC-SHA-256 tag.
 pub const PROOF_SIZE_BYTES: usize = 32;
-/// Size of the fingerprint that identifies the server or cluster in the message that clients sign.
+/// Size of the fingerprint in the message that clients sign. Each cluster has its own fingerprint,
+/// while all single servers share one.
 pub const FINGERPRINT_SIZE_BYTES: usize = 32;
 /// Highest slot. A cluster has at most five nodes.
 pub const SLOT_MAX: u8 = 4;

@@ -22,9 +22,9 @@ pub enum Reply {
     Granted { request_id: RequestId, token: Token },
     /// `S`: all keys of the set were granted with one token.
     GrantedSet { request_id: RequestId, token: Token },
-    /// `R`: the key was released.
+    /// `R`: the key was released, or a withdrawal is confirmed.
     Released { request_id: RequestId },
-    /// `G`: the set was released.
+    /// `G`: the set was released, or a renewal is confirmed.
     ReleasedSet { request_id: RequestId },
     /// `N`: the token does not hold the key.
     NotHeld { request_id: RequestId },
