@@ -2,8 +2,8 @@
 //! file.
 //!
 //! **Invariant:** The log is only valid while `state` has version 3, and is only created while
-//! `state` has an earlier version. So a crash while the log is being created or abandoned leaves
-//! one complete record of the locks.
+//! `state` has an earlier version. So after a crash while the log is being created or abandoned,
+//! the next start finds either a complete log or the files of a non-durable server.
 
 use super::directory::StateError;
 use super::node_files::{Names, NodeFiles};

@@ -66,8 +66,8 @@ impl Start {
         let ahead = |count: u64| Duration::from_millis(count.div_ceil(TOKENS_PER_MILLISECOND));
         let lead = ahead(token_floor - token_of_clock);
         let lease_time_left = predecessor.map_or(Duration::ZERO, |known| known.lease_time_left);
-        // If the clock was set back, the lead is too large to wait out. Waiting for one block of
-        // tokens is enough to keep the lead from growing with every crash.
+        // If the clock was set back, the lead may be too large to wait out. Waiting for one block
+        // of tokens is enough to keep the lead from growing with every crash.
         let wait = lease_time_left.max(lead.min(ahead(TOKEN_BLOCK_SIZE)));
         Ok(Self { token_floor, wait, lead: lead.saturating_sub(wait) })
     }

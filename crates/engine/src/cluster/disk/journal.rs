@@ -48,7 +48,7 @@ pub(crate) struct Journal {
     slot: u8,
     version: u16,
     sizes: Sizes,
-    /// The highest fencing token that has been put into a marker or a log record.
+    /// The token floor for the next marker job. Each log record raises it to the latest token.
     token_floor: u64,
     restart_count: u64,
     /// Nanoseconds to add (wrapping) to this process's clock to get the member's total running time
@@ -75,7 +75,7 @@ pub(crate) struct Journal {
     directory_checked_at: Instant,
     is_closing: bool,
     disk: Disk,
-    /// When the oldest job that is still running or being retried was handed out.
+    /// Since when the node has been waiting for a disk job to succeed, including any retries.
     unanswered_since: Option<Instant>,
     error: Option<String>,
     recent_syncs: SyncTimes,
@@ -178,16 +178,16 @@ impl Journal {
         }
     }
 
-    /// Whether shutdown can proceed, because everything is written or writes to the log are
-    /// failing.
+    /// Whether shutdown can proceed: either everything is written, or the node has a log and a disk
+    /// error is outstanding.
     pub(crate) fn is_closed(&self, log: Option<&Log>) -> bool {
         let is_idle = matches!((&self.disk, &self.checkpoint), (Disk::Idle, Checkpoint::None));
         let has_log = self.can_append || self.is_log_full;
         is_idle && !self.has_job(log) || has_log && self.error.is_some()
     }
 
-    /// Whether outgoing messages must be held back, because a new marker or this process's first
-    /// log record isn't durable yet.
+    /// Whether outgoing messages must be held back, because a new marker, or the first record after
+    /// a bootstrap or restart, isn't durable yet.
     pub(crate) fn is_silent(&self) -> bool {
         self.is_marker_unwritten || self.is_log_starting
     }

@@ -20,8 +20,9 @@ pub(super) type LogId = [u8; blake3::KEY_LEN];
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Marker {
     pub(super) slot: u8,
-    /// The highest fencing token that the node knew of when it wrote the marker, or 0. This
-    /// includes tokens from a single server's files in the same directory.
+    /// A value that fencing tokens had reached, or 0 if none is known. The log may contain higher
+    /// tokens. For a current or retired member, this also covers a single server's files in the
+    /// same directory. For an operator's permit, it is raised to the clock.
     pub(super) token_floor: u64,
     pub(super) state: MarkerState,
     /// The minimum size of each of a member's log files, indexed by `Side`. The value is raised

@@ -38,8 +38,8 @@ impl Sizes {
         self.log_due_bytes(snapshot_bytes) / 4 * 5
     }
 
-    /// The log size at which a snapshot can't be postponed any longer. Half of the log file's extra
-    /// space has been used by then.
+    /// The log size at which a due snapshot stops waiting for a snapshot transfer to a peer. Half
+    /// of the log file's extra space has been used by then.
     fn log_overdue_bytes(self, snapshot_bytes: u64) -> u64 {
         self.log_due_bytes(snapshot_bytes) / 8 * 9
     }

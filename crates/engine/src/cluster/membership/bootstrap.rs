@@ -12,7 +12,7 @@
 //!
 //! A node with a state directory records each promise before sending it, and records its membership
 //! before sending any further message. So a process that finds a promise at startup has never acted
-//! as a member, and completes the promised round if a member reports that group.
+//! as a member of that round's group, and completes the round if a member reports that group.
 //!
 //! The same protocol bootstraps a later epoch, if a majority of the directories have a permit. The
 //! permits show which tokens may have been granted, and the new epoch grants nothing until every
@@ -452,8 +452,8 @@ impl Bootstrap {
         if !matches!(self.phase, Phase::Fresh) || !is_named {
             return;
         }
-        // Accept a commit for the promised round at once. A commit that a founder resends for
-        // another round is only accepted once the promised round has timed out.
+        // A commit for a round other than the promised one only counts once the promised round has
+        // timed out, and only if a founder other than the coordinator has resent it.
         let may_commit = self.history.promise.is_some_and(|promise| promise.round == round)
             || slot != COORDINATOR_SLOT && now >= self.promised_until;
         if may_commit && self.may_take_part(round, founders.epoch_start, now) {

@@ -4,8 +4,8 @@ use crate::limits::{PERMIT_TIME, TOKENS_PER_MILLISECOND};
 use crate::peer::message::EpochStart;
 use ticketing_lock_core::Instant;
 
-/// A time that never comes. It keeps a process out of any new epoch while its directory holds
-/// another slot's locks.
+/// A time that never comes. It keeps a process from helping to bootstrap a later epoch if its
+/// directory belongs to another slot.
 pub(crate) const NEVER: Instant = Instant::from_nanos(u64::MAX);
 
 /// The identity of this process and its permission to bootstrap.
@@ -45,7 +45,8 @@ pub(crate) const fn clock_floor(unix_milliseconds: u64) -> u64 {
 #[derive(Clone, Copy, Debug, Default)]
 #[cfg_attr(test, derive(Hash))]
 pub(crate) struct SlotHistory {
-    /// Whether the slot has been a member. If so, it must never bootstrap the first epoch.
+    /// Whether the slot may have been a member, or has promised a round of a later epoch. If so, it
+    /// must never bootstrap the first epoch.
     pub(crate) was_member: bool,
     pub(crate) permit: Option<Permit>,
     /// The earliest time at which this process may help to bootstrap a later epoch.
