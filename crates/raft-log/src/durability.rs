@@ -163,7 +163,8 @@ impl Durability {
     /// kinds of message wait for less.
     ///
     /// A heartbeat reply promises only the term, so it doesn't wait for entries. This way, a short
-    /// stall of the followers' disks doesn't depose the leader.
+    /// stall of the followers' disks doesn't depose the leader. Once a stall has lasted for
+    /// [`DISK_SILENCE_TIME`], the replies are dropped.
     ///
     /// A pre-vote promises nothing, and if it waited for entries, two nodes could start elections
     /// at the same time. It does wait until this node's vote is written, or a new election would

@@ -64,7 +64,8 @@ impl Elections {
         if node.raft.leader_id != INVALID_ID || !node.raft.promotable() {
             self.campaign = None;
         } else if !(has_disk && awaits_votes(node)) && self.is_next_due() {
-            // This has no effect while a membership change is unapplied, but will be retried.
+            // raft-rs ignores this call while a committed membership change is unapplied. The
+            // series of elections continues either way.
             let _ = node.campaign();
         } else if matches!(node.raft.state, StateRole::Candidate | StateRole::PreCandidate)
             && self.campaign.is_none()
@@ -97,7 +98,7 @@ impl Elections {
         is_due
     }
 
-    /// Starts an election without waiting for the election timeout.
+    /// Forgets the leader, and schedules an election without waiting for the election timeout.
     pub(crate) fn start_early(&mut self, node: &mut RawNode<Log>) {
         node.raft.leader_id = INVALID_ID;
         self.start_series(CAMPAIGN_START_TICKS + self.head_start());
@@ -110,7 +111,8 @@ impl Elections {
         rank * (CAMPAIGN_STEP_TICKS + self.round_trip_ticks)
     }
 
-    /// Postpones this node's next election, so that the candidate of the new term has time to win.
+    /// Restarts the pause before this node's next early election, if one is scheduled, so that the
+    /// candidate of the new term has time to win.
     pub(crate) fn wait_for_other(&mut self) {
         if let Some(Campaign { tries_left, .. }) = self.campaign {
             let ticks_left = self.retry_pause();

@@ -14,8 +14,8 @@ pub enum StepFault {
     Entries,
     /// An index or a term is invalid.
     Position,
-    /// A newer process has taken over the sender's slot. The sender should be told, so that it
-    /// exits.
+    /// The sender is no longer a member, usually because a newer process has taken over its slot.
+    /// The sender should be told, so that it exits.
     SenderRemoved,
     /// A reply from a node that is not a member. Usually one that was removed in the meantime.
     SenderUnknown,

@@ -77,7 +77,7 @@ pub enum Body {
         granted: bool,
         /// The voter's commit index, if the vote was refused.
         commit: u64,
-        /// The term of the entry at the commit index.
+        /// The term of the entry at the commit index, if the vote was refused.
         commit_term: u64,
     },
 }

@@ -218,8 +218,8 @@ impl<M: StateMachine> RaftLog<M> {
     pub fn tick(&mut self, machine: &mut M, out: &mut Output) {
         self.activity.tick();
 
-        // Pause the election timer while the disk is stalled or is writing a vote or an installed
-        // snapshot, so that an election doesn't time out because of a slow disk.
+        // Pause a non-leader's election timer while the disk is stalled or is writing a vote or an
+        // installed snapshot, so that an election doesn't time out because of a slow disk.
         let does_time_pass =
             self.role() == Role::Leader || self.may_campaign() && self.durability.is_vote_written();
         if does_time_pass && self.term() < TERM_OR_INDEX_LIMIT - 2 {
@@ -285,7 +285,8 @@ impl<M: StateMachine> RaftLog<M> {
             return Ok(());
         }
 
-        // raft-rs only returns errors for outdated messages, which have no effect.
+        // raft-rs returns an error for a peer's message only if it is a reply from a non-member,
+        // which has no effect.
         let _ = self.raft.step(convert::to_raft(message));
         self.run_until_idle(machine, out);
         self.image = None;
@@ -400,9 +401,10 @@ impl<M: StateMachine> RaftLog<M> {
         self.successor().map(|(_, rank)| rank) < best
     }
 
-    /// Starts a leadership transfer and returns its target: the active voter with the longest log.
-    /// Ties go to a voter that has responded recently, and then to the highest rank. Proposals are
-    /// refused during the transfer; see [`RaftLog::is_handing_over`].
+    /// Starts a leadership transfer and returns its target: the active voter with the longest log,
+    /// among those that the [`Ranks`] allow. Ties go to a voter that has responded recently, and
+    /// then to the highest rank. Proposals are refused during the transfer; see
+    /// [`RaftLog::is_handing_over`].
     pub fn hand_over(&mut self, machine: &mut M, out: &mut Output) -> Option<NodeId> {
         let target = self.transfer();
         self.run_until_idle(machine, out);

@@ -198,8 +198,8 @@ impl<M: StateMachine> RaftLog<M> {
         self.raft.mut_store().set_snapshot(None);
     }
 
-    /// Proposes to leave the joint membership, and returns whether it did. Every leader does this,
-    /// including one that was elected in the middle of a replacement.
+    /// Proposes to leave the joint membership, and returns whether it did. Any leader among the new
+    /// voters does this, including one that was elected in the middle of the replacement.
     fn leave_joint(&mut self) -> bool {
         self.membership.is_joint() && self.append_change(MembershipChange::LeaveJoint).is_ok()
     }

@@ -49,7 +49,7 @@ impl Capacity {
     }
 
     /// Records how much memory a peer has available for locks. `load` is the size of the peer's
-    /// lock table at the time, which may lag behind this node's table.
+    /// lock table at the time, which may lag behind this node's. It defaults to this node's size.
     pub(crate) fn record(&mut self, slot: u8, size_bytes: u64, load: Option<u64>, own: &Replica) {
         let size = |number| usize::try_from(number).unwrap_or(usize::MAX);
         let room = Room { size_bytes: size(size_bytes), load: load.map_or(own.load_count(), size) };

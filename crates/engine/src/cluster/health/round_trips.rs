@@ -43,8 +43,7 @@ impl RoundTrips {
     }
 
     /// The round-trip time to the nearest majority, made up of this node and peers from `slots`. A
-    /// busy node's measurements include its own queueing delay, so it uses each link's best time
-    /// ever.
+    /// busy node's measurements include its own queueing delay, so it uses each link's best time.
     pub(crate) fn to_majority(
         &self,
         slots: impl Iterator<Item = u8>,

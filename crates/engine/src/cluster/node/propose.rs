@@ -78,8 +78,8 @@ impl Locks for Node {
         now: Instant,
     ) {
         // Only count redirects while the cluster is granting locks, because a client that gets
-        // `NotActive` from the leader tries the followers next. That includes drains, since leaders
-        // up to release 0.1.5 don't announce themselves again (`L`) after the refusal.
+        // `NotActive` from the leader tries the followers next. This can also happen in a drain, as
+        // leaders up to release 0.1.5 don't announce themselves again (`L`) after the refusal.
         let is_granting = !self.drain.is_on() && !self.replica.has_old_leases();
         if is_granting && let Reply::Moved { leader: Some(leader), .. } = reply {
             self.redirects.record(session, leader.get(), Holders::new(sessions, None), now);

@@ -38,7 +38,7 @@ impl Node {
     }
 
     /// Stops a single server. New requests and current waiters get `NotActive`, so that their
-    /// clients retry with the next server.
+    /// clients retry after the restart.
     pub(super) fn stop_alone(&mut self, sessions: &mut Sessions) {
         if self.single.is_some() && !self.is_stopping() {
             self.single = Some(Service::Stopped);
