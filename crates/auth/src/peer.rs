@@ -88,8 +88,8 @@ impl PeerTokens {
         self.set.warnings()
     }
 
-    /// Returns the proof for a handshake: the BLAKE3 hash of `side` and both hello messages, keyed
-    /// with the token at index `token`.
+    /// Returns the proof for a handshake: the BLAKE3 hash of `side` and both hello messages, with a
+    /// key derived from the token [form](Self::form_count) at index `token`.
     ///
     /// # Panics
     /// Panics if `token` is not less than [`form_count`](Self::form_count).
@@ -102,7 +102,8 @@ impl PeerTokens {
         *tag(&self.keys[token], side, hellos).as_bytes()
     }
 
-    /// Returns the index of the token that the proof was made with, if any. Takes constant time.
+    /// Returns the index of the token [form](Self::form_count) that the proof was made with, if
+    /// any. Takes constant time.
     pub fn verify(
         &self,
         side: PeerSide,

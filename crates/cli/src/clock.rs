@@ -1,4 +1,4 @@
-//! Reads the system clocks and detects wall clock jumps. Other modules only use tokio's clock.
+//! Reads the standard library's clocks, which no other module may do, and detects wall clock jumps.
 
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 

@@ -207,7 +207,7 @@ fn variables(ticket: &TicketSet, terms: &Terms, lock: &Lock) -> Vec<Variable> {
         (FENCING_TOKEN_VARIABLE, Some(ticket.token().to_string())),
         ("TICKETING_VALID_BEFORE", valid_before),
         // By default the command gets no tokens, because they would leak to its children and crash
-        // reports. That includes the peer token of a server that shares this environment.
+        // reports. The peer token of a server that shares this environment is always removed.
         ("TICKETING_PEER_TOKEN", None),
     ];
     let url = lock.settings.url_for_command(lock.pass_token);

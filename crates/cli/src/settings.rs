@@ -179,8 +179,8 @@ impl Settings {
         parts.is_some_and(|(token, _)| token.contains(':'))
     }
 
-    /// Fails if a URL was given to a flag other than `--url`. The error doesn't quote the value,
-    /// which may contain a token.
+    /// Fails if a URL was given to a connection flag other than `--url`. The error doesn't quote
+    /// the value, which may contain a token.
     fn refuse_misplaced_url(&self) -> Result<(), Failure> {
         let is_no_address = |list: &String| list.contains("://") || list.contains('@');
         let settings = [

@@ -66,8 +66,8 @@ enum Target {
 struct Unpaired(Vec<(i32, Target, Instant)>);
 
 impl Unpaired {
-    /// Records a signal. Returns `true` if it duplicates one that recently reached the other
-    /// target.
+    /// Records a signal that reached `target`. Returns `true` if it duplicates one that recently
+    /// reached the other process (front or keeper).
     fn is_copy(&mut self, number: i32, target: Target, now: Instant) -> bool {
         self.0.retain(|(_, _, at)| now - *at < COPY_WINDOW);
         let original = self.0.iter().position(|(n, other, _)| *n == number && *other != target);

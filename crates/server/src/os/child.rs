@@ -177,7 +177,7 @@ impl Drop for Watcher {
 }
 
 /// An idle shell in the caller's job that detects signals sent to the whole job, as by `kill %1`.
-/// We can't tell those from signals sent to this process alone, but only they terminate the shell.
+/// Our handler can't tell them from signals sent to this process alone, which the shell never gets.
 struct Witness(std::process::Child);
 
 impl Witness {

@@ -12,8 +12,8 @@ const VARIABLE: &str = "NOTIFY_SOCKET";
 /// How many keep-alive messages to send per watchdog timeout.
 const WATCHDOG_MESSAGE_COUNT: u32 = 4;
 
-/// Whether standard error goes to the journal. This compares it with `JOURNAL_STREAM`, because a
-/// service's child processes inherit that variable even if their output goes elsewhere.
+/// Whether standard error goes to the journal. It isn't enough that `JOURNAL_STREAM` is set,
+/// because a service's child processes inherit that variable even if their output goes elsewhere.
 pub(crate) fn is_stderr_journal() -> bool {
     env::var("JOURNAL_STREAM").is_ok_and(|stream| {
         let own = rustix::fs::fstat(io::stderr());
