@@ -1,9 +1,10 @@
 //! Frees capacity at a connection limit by closing connections that the network has silently lost.
 //!
-//! A client replaces a lost connection within seconds, but the server's kernel takes 25 s to notice
-//! the loss, and never does behind a proxy. Silence alone proves nothing, because the protocol has
-//! no heartbeat, but a long hold's renewals act as one. So while new connections are being refused,
-//! an overdue renewal makes the server close silent connections from that host.
+//! A client replaces a lost connection within seconds, but the server's kernel takes up to 25 s to
+//! notice the loss, and never does behind a proxy. Silence alone proves nothing, because the
+//! protocol has no heartbeat, but a long hold's renewals act as one. So while new connections are
+//! being refused, an overdue renewal makes the server close connections from the holder's host that
+//! have been silent since the renewal was due.
 
 use crate::limits::ADMIN_STEP_COUNT_PER_TURN;
 use crate::net::shared::Shared;

@@ -51,8 +51,7 @@ pub(super) async fn maintain_link(peers: Arc<Peers>, slot: u8) {
 }
 
 /// Connects to a peer and authenticates. During a token rotation the peer may know only one of this
-/// node's tokens, so each is tried in turn: first as written, and then without the stray characters
-/// that editors and env files leave around a token.
+/// node's tokens, so all are tried as written, and then cleaned up (without quotes, for example).
 pub(super) async fn open(
     peers: &Peers,
     slot: u8,
@@ -142,8 +141,7 @@ async fn write(peers: &Peers, slot: u8, mut writer: WriteHalf<Box<dyn PeerStream
     }
 }
 
-/// Waits for the link to end. The acceptor never sends on a link, so even receiving data is an
-/// error.
+/// Waits for the link to end. The acceptor never sends on a link, so any data is an error too.
 async fn wait_for_end(mut reader: ReadHalf<Box<dyn PeerStream>>) -> io::Error {
     let mut byte = [0];
     match reader.read(&mut byte).await {

@@ -42,7 +42,8 @@ pub(super) const PEER_UNACKNOWLEDGED_TIME_MAX: Duration = Duration::from_secs(4)
 /// Idle time before the kernel probes the other host, and between two probes. An acceptor sends
 /// nothing on a link and would not notice a lost host otherwise.
 pub(super) const PEER_PROBE_PAUSE: Duration = Duration::from_secs(2);
-/// Number of unanswered TCP keepalive probes after which an idle link is closed.
+/// Number of unanswered TCP keepalive probes after which an idle link is closed. On Linux,
+/// `PEER_UNACKNOWLEDGED_TIME_MAX` takes precedence.
 pub(super) const PEER_PROBE_COUNT: u32 = 3;
 /// Maximum number of unauthenticated connections on the peer port. At the limit, a new connection
 /// displaces one from the address that has the most.

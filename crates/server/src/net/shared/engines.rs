@@ -196,8 +196,7 @@ impl Engines {
         self.wanted().is_some()
     }
 
-    /// The lease and token limits that a single server needs to write to its state directory,
-    /// if any.
+    /// The lease and token limits, if any, that a single server must write to its state directory.
     pub(crate) fn wanted(&self) -> Option<Persisted> {
         match self {
             Self::Cluster(_) => None,
@@ -229,8 +228,7 @@ impl Engines {
         }
     }
 
-    /// Takes the lock table out of a stopped single server, so that it can be saved for the
-    /// next run.
+    /// Takes the lock table out of a stopped single server, to be saved for the next run.
     pub(crate) fn take_final_state(&mut self, now: Instant) -> Option<FinalState> {
         match self {
             Self::Cluster(engine) => engine.take_final_state(now),

@@ -71,7 +71,7 @@ pub(crate) struct Shared {
     pub(crate) snapshots_ready: tokio::sync::Notify,
     /// Notified when a cluster node has to exit.
     pub(crate) exit: tokio::sync::Notify,
-    /// Read-locked while keys or waiters are listed in batches. This keeps the lock table from
+    /// Read-locked while keys or waiters are listed for an operator. This keeps the lock table from
     /// shrinking, which would move its entries.
     pub(crate) table_layout: tokio::sync::RwLock<()>,
 }
@@ -157,7 +157,7 @@ impl Shared {
         self.delay_count.load(Ordering::Relaxed)
     }
 
-    /// Reserves a session ID. Returns `None` if the session limit is reached.
+    /// Reserves a session ID. Returns `None` if all session indexes are in use.
     pub(crate) fn reserve(&self, random: u64) -> Option<SessionId> {
         self.lock().engine.reserve(random)
     }
@@ -216,8 +216,7 @@ impl Shared {
         self.lock().engine.holders().of_session(session).address
     }
 
-    /// Calls `read` with the lock table and its clients' details. This blocks all
-    /// requests meanwhile.
+    /// Calls `read` with the lock table and its clients' details, blocking all requests meanwhile.
     pub(crate) fn read_locks<T>(
         &self,
         read: impl FnOnce(&LockTable, Holders<'_>, Instant) -> T,
@@ -365,8 +364,7 @@ impl Shared {
         self.change(|state, now| state.engine.shut_down(now));
     }
 
-    /// After [`Self::shut_down`], ends the sessions that still have unread replies. Returns
-    /// how many.
+    /// After [`Self::shut_down`], ends the sessions with unwritten replies. Returns how many.
     pub(crate) fn abandon_unread(&self) -> usize {
         self.change(|state, _| state.engine.abandon_unread())
     }

@@ -1,4 +1,4 @@
-//! Finds the client that has used up the connection limit, which is rarely the one being refused.
+//! Finds the client that has used up the connection limit. The refused clients are usually others.
 
 use super::Shared;
 use crate::limits::ADMIN_STEP_COUNT_PER_TURN;

@@ -1,4 +1,4 @@
-//! Finds the client that has filled the lock table, which is rarely the one being refused.
+//! Finds the client that has filled the lock table. The refused clients are usually others.
 //!
 //! The table doesn't count keys per client, because that would slow down every request. Instead,
 //! this module scans the table in batches, and only while acquires are being refused.

@@ -93,8 +93,7 @@ impl Outcome {
         }
     }
 
-    /// A short description for the live page. `None` for outcomes that are part of
-    /// normal operation.
+    /// A short description for the live page. `None` for outcomes that are normal.
     pub(crate) const fn summary(self) -> Option<&'static str> {
         Some(match self {
             Self::BusyKeys => "acquires refused at TICKETING_MAX_KEYS",

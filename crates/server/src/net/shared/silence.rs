@@ -27,8 +27,7 @@ impl Shared {
         sessions.map(heard).collect()
     }
 
-    /// Ends a connection unless it has received input since the snapshot. Returns whether it
-    /// was ended.
+    /// Ends a connection unless it has had input since `heard`. Returns whether it was ended.
     pub(crate) fn end_silent(&self, heard: &Heard) -> bool {
         self.change(|state, now| {
             state.heard_at[heard.session.index() as usize] == heard.at

@@ -50,17 +50,16 @@ pub(crate) struct Place {
     time_left: Duration,
 }
 
-/// Resolves, always to an error, when the connection must close to make room for another.
+/// Resolves, always to an error, when the connection is displaced and must close.
 pub(crate) type Displaced = oneshot::Receiver<Infallible>;
 
 #[derive(Debug, Default)]
 struct Places {
     last_step: u64,
-    /// Connections whose TLS handshake the server hasn't signed yet. Without TLS, that is all
-    /// of them.
+    /// Connections whose TLS handshake the server hasn't signed yet, or all if TLS is off.
     unsigned: Group,
     signed: Group,
-    /// By how many slow handshakes have recently outnumbered fast ones, counting only clients that
+    /// The recent excess of slow handshakes over fast ones, counting only clients that
     /// authenticated during a burst of connections.
     slow_count: usize,
     /// Until this time, accepting pauses whenever too many handshakes are pending.

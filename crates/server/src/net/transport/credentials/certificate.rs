@@ -12,8 +12,7 @@ use webpki::{EndEntityCert, Error};
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Certificate {
     names: Vec<String>,
-    /// The validity period of the leaf certificate alone. A client may not need the rest of
-    /// the chain.
+    /// The leaf certificate's own validity period. A client may not need the rest of the chain.
     own_unix_seconds: Range<u64>,
     /// The earliest expiry of any certificate in the chain. After that, peers may reject the chain.
     pub(crate) end_unix_seconds: u64,

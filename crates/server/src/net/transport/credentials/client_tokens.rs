@@ -15,8 +15,7 @@ pub(crate) struct ClientTokens {
     /// Whether the `unlimited` tokens come from a file rather than from `TICKETING_TOKEN`.
     has_file: bool,
     applications: Option<Arc<Current<Applications>>>,
-    /// Whether to accept any proof, as if the client had no token. Only set if no token
-    /// is required.
+    /// Whether to accept any proof, as if the client had no token. Only set if none is required.
     ignores_proofs: bool,
 }
 

@@ -50,7 +50,7 @@ enum Number {
     Plain(fn(&Settings) -> u32),
 }
 
-/// A setting that affects clients. Leadership is never handed over automatically to a node that
+/// A setting that affects clients. A leader never steps down on its own in favour of a node that
 /// reports a different value, even if only because its hash is keyed with another peer token.
 const fn client_facing(name: &'static str, number: Number) -> Compared {
     Compared { name, number, is_client_facing: true }
@@ -164,7 +164,7 @@ impl Differences {
     }
 }
 
-/// Formats a `differs` status line for each slot.
+/// Formats a `differs` status line for each slot that has different settings.
 impl fmt::Display for Differences {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         self.0.iter().try_for_each(|(slot, names)| {

@@ -16,8 +16,7 @@ pub(super) struct Overlap {
     tokens: ClientTokens,
     operators: Option<OperatorTokens>,
     peers: Option<Peers>,
-    /// The application to which each token last belonged, kept for as long as the token
-    /// is accepted.
+    /// The application to which each token last belonged, kept while the token is accepted.
     applications: BTreeMap<TokenId, String>,
     warnings: Vec<String>,
 }
@@ -79,7 +78,7 @@ impl Overlap {
         &self.warnings
     }
 
-    /// Recomputes the warnings from the current tokens, and returns the new warnings.
+    /// Recomputes the warnings from the current tokens, and returns those that are new.
     pub(super) fn update(&mut self) -> Vec<String> {
         let unlimited = self.tokens.of_settings();
         let listed = self.tokens.applications();
@@ -108,7 +107,7 @@ impl Overlap {
             }
         }
 
-        // An unrestricted token may have belonged to an application that now has none. After a
+        // An unrestricted token may have belonged to an application that now has no token. After a
         // restart, the server can't tell, because it hasn't seen the earlier rights file.
         if let Some(name) = listed.without_token()
             && has_unknown
