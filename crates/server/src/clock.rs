@@ -1,4 +1,4 @@
-//! The clocks behind all decisions about locks. I/O timeouts use tokio's clock instead.
+//! The clocks behind all decisions about locks. The I/O layer's own timeouts use tokio's clock.
 
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use ticketing_lock_core::Instant;

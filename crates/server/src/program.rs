@@ -256,7 +256,7 @@ async fn serve(settings: &Settings) -> Result<ExitCode, Box<dyn std::error::Erro
 }
 
 /// Ends the process on any panic, because the lock state may be inconsistent and must not be used.
-/// The panicking thread still holds the lock around that state while the message is written.
+/// If the panicking thread has locked that state, it stays locked while the message is written.
 fn stop_on_panic(log: Log) {
     std::panic::set_hook(Box::new(move |panic| {
         let thread = thread::current();

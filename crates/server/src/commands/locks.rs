@@ -20,8 +20,8 @@ use ticketing_wire_codec::check_key;
 const WATCH_PAUSE: Duration = Duration::from_secs(1);
 /// Default of `--limit` with `--watch`, so that a list fits on a screen.
 const WATCH_LIMIT: usize = 20;
-/// While a list is being received, it is sorted and truncated whenever it reaches twice `--limit`
-/// or twice this count, whichever is larger.
+/// To bound memory use, an incoming key list is sorted and truncated to `--limit` whenever it
+/// reaches twice that limit or twice this count, whichever is larger.
 const KEPT_COUNT_MIN: usize = 4_096;
 /// Moves to the top left corner of a terminal and clears the screen.
 const CLEAR: &str = "\x1b[H\x1b[2J";
@@ -113,8 +113,8 @@ pub(crate) fn oldest_holders(server: &AdminClient) -> Result<String, String> {
 }
 
 /// Warns if the server's list may be incomplete. After a crash, clients may hold keys that the
-/// server doesn't know about. A node without a leader misses changes, and a follower lacks client
-/// names.
+/// server doesn't know about. A node without a leader misses changes, and a follower may lack
+/// client names.
 fn warn_of_gaps(server: &AdminClient, shows_names: bool) {
     let status = server.status().unwrap_or_default();
     if let Some(reason) = status.lines().find(|line| line.starts_with("waiting_for ")) {

@@ -1,5 +1,4 @@
-//! Asks all nodes of a cluster for their status in parallel, so that a hung node doesn't delay the
-//! others.
+//! Asks all cluster nodes for their status in parallel, so that a hung node can't delay the rest.
 
 use crate::commands::admin_client::AdminClient;
 use crate::commands::output::print_warnings;
@@ -53,8 +52,8 @@ impl Nodes {
         self.ask_until(|_| false)
     }
 
-    /// Chooses the node to ask about locks. Prefers the leader, because only it knows the holders'
-    /// names, then any node that is ready, then the node that has applied the most log entries.
+    /// Chooses the node to ask about locks. Prefers a ready leader, because followers may lack
+    /// client names, then any ready node, then the node that has applied the most log entries.
     ///
     /// # Errors
     /// If no node answers.

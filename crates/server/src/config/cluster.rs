@@ -99,8 +99,7 @@ impl ClusterConfig {
         self.id.created_unix_seconds() + u64::from(self.id.window_seconds())
     }
 
-    /// The fingerprint of the cluster's identity. Every authentication proof in a handshake covers
-    /// it.
+    /// The fingerprint of the cluster's identity. It is part of every authentication proof.
     pub fn fingerprint(&self) -> [u8; 32] {
         self.id.fingerprint(self.slot_count())
     }

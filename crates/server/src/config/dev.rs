@@ -58,8 +58,7 @@ pub(crate) fn ignored_by_dev(
     })
 }
 
-/// Returns an error for each flag that `dev` doesn't accept, and for a `--` with no command after
-/// it.
+/// Returns an error for each flag that `dev` doesn't accept, and for `--` without a command.
 pub(super) fn check(matches: &ArgMatches, arguments: &[OsString]) -> Vec<ConfigError> {
     let settings = Settings::command();
     let given = settings.get_arguments().filter(|setting| {

@@ -1,5 +1,4 @@
-//! Rejects a client URL that was passed to the wrong flag or setting, without revealing the token
-//! in it.
+//! Rejects a client URL that was passed to the wrong flag or setting, without revealing its token.
 
 use clap::error::{ContextKind, ContextValue, ErrorKind};
 use clap::{ArgMatches, Command};
@@ -8,8 +7,7 @@ use ticketing_auth::is_url;
 /// The value names of the arguments that accept any text, including a URL.
 const FREE_TEXTS: [&str; 4] = ["COMMAND", "KEY", "TOKEN", "URL"];
 
-/// Finds the first URL that clap has accepted as some other value, such as a path, and returns a
-/// validation error for it.
+/// Returns a validation error if clap has accepted a URL as some other value, such as a path.
 pub(super) fn find(command: &Command, matches: &ArgMatches) -> Option<clap::Error> {
     let own = command.get_arguments().find_map(|arg| {
         let name = arg.get_value_names()?.first()?.as_str();

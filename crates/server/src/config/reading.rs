@@ -1,5 +1,4 @@
-//! Reads the command line and the environment, collecting all errors instead of stopping at the
-//! first.
+//! Reads the command line and the environment, and collects all errors in them.
 
 use super::check::{check_client_tls, check_environment, explain, setting_of};
 use super::env_file::{self, EnvFiles};
@@ -9,7 +8,7 @@ use clap::error::{ContextKind, ErrorKind};
 use clap::{Arg, Command, CommandFactory, Parser};
 use std::ffi::OsString;
 
-/// The subcommands that need valid server settings. `None` stands for running the server itself.
+/// The subcommands to which [`check_client_tls`] applies. `None` stands for running the server.
 const SERVER_COMMANDS: [Option<&str>; 2] = [None, Some("check")];
 /// Boolean flags that mean `true` when given without a value.
 const SWITCHES: [&str; 3] = ["--auto-step-down", "--durable", "--long-holds"];

@@ -1,5 +1,4 @@
-//! Graceful shutdown: sends clients their remaining replies, and saves the locks for the next
-//! start.
+//! Graceful shutdown: sends clients their last replies, and saves the locks for the next start.
 
 use super::persist::disk::Disk;
 use super::shared::Shared;
@@ -13,7 +12,7 @@ use tracing::warn;
 /// Limits on how long clients may delay a shutdown.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct StopLimits {
-    /// The deadline for all of [`end_sessions`].
+    /// The overall deadline for ending the sessions and saving the locks in [`end_sessions`].
     pub(super) until: Instant,
     /// How long to wait for clients that make no progress.
     pub(super) patience: Duration,

@@ -20,8 +20,8 @@ pub(super) struct Directory {
 }
 
 impl Directory {
-    /// Creates the directory, and starts a thread that removes those left by killed `dev`
-    /// processes.
+    /// Creates the directory, and starts a thread that removes the directories left behind by
+    /// killed `dev` processes.
     pub(super) fn create() -> Result<Self, String> {
         let home = env::temp_dir();
         let fault = |error| explain(&home, &error);

@@ -174,9 +174,9 @@ async fn while_serving(
     }
 }
 
-/// Waits until whoever started `dev` has gone. If standard input is being watched, the parent's
-/// exit is ignored, because the parent may only be a launcher. The exception is a terminal, which
-/// stays open after the caller has exited.
+/// Waits until whoever started `dev` has gone: until standard input closes if `input` is given, and
+/// otherwise until the parent exits. With `input`, the parent may be a short-lived launcher, so its
+/// exit only counts if standard input is a terminal, which stays open after the caller has exited.
 async fn caller_gone(parent: Parent, input: Option<oneshot::Receiver<Infallible>>) {
     let is_watched = input.is_some();
     let input_end = async {

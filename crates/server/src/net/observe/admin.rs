@@ -50,7 +50,7 @@ impl Admin {
     /// Binds the socket for this user only. Replaces a socket left behind by a crashed server.
     ///
     /// # Errors
-    /// If the path cannot be used. On error, an existing file at the path is left untouched.
+    /// If the path cannot be used. Any existing file other than a stale socket is left untouched.
     pub(crate) fn bind(path: &Path) -> Result<Self, AdminError> {
         let fail = |error, remedy| AdminError { path: path.to_owned(), error, remedy };
         remove_stale_socket(path).map_err(|(error, remedy)| fail(error, remedy))?;

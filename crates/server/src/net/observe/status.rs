@@ -51,7 +51,8 @@ pub(crate) struct Status {
     is_unsynced: bool,
     /// The status's `fault` lines about links to other nodes and about disks.
     fault_lines: String,
-    /// Status lines about the client that holds the most keys, if the lock table was full recently.
+    /// Status lines about the application or client that holds the most keys, if the lock table was
+    /// full recently.
     most_keys_lines: String,
     credentials: CredentialFacts,
 }

@@ -1,8 +1,9 @@
 //! Parses and answers operators' requests.
 //!
 //! Each connection carries one request line, such as `keys order-`. The answer has a line of JSON
-//! for each key or waiter, followed by `end` or an error message, which never begins with a key. An
-//! empty line is a keep-alive while the server is working. An empty request returns the status.
+//! for each key or waiter, followed by `end` or an error message. An error never begins with a key,
+//! which could be mistaken for JSON. An empty line is a keep-alive while the server is working. An
+//! empty request returns the status.
 
 use super::changes;
 use super::operator::Operator;

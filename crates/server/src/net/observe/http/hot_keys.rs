@@ -66,8 +66,8 @@ impl Search {
         }
     }
 
-    /// Requests a new search and returns its result. Falls back to the previous result if the
-    /// search takes too long, or too many pages are already waiting.
+    /// Requests a new search and returns its result. If the search takes too long, or too many
+    /// pages are already waiting, returns the previous result, or an empty one if that has expired.
     pub(super) async fn result(&self) -> HotKeys {
         if let Ok(_place) = self.waiting.try_acquire() {
             let _ = timeout(2 * PAGE_SEARCH_PAUSE, self.task.next()).await;
