@@ -4,10 +4,10 @@ use std::time::Duration;
 
 /// Default of `TICKETING_MAX_WAITERS_PER_KEY`: maximum number of requests waiting for one key.
 pub const WAITERS_PER_KEY_DEFAULT: u32 = 65_536;
-/// Default of `TICKETING_MAX_IN_FLIGHT`: maximum number of unanswered requests of one connection.
+/// Default of `TICKETING_MAX_IN_FLIGHT`: maximum number of unanswered acquires of one connection.
 /// Slightly above the limit on pending requests in the official clients.
 pub const IN_FLIGHT_COUNT_DEFAULT: u32 = 16_512;
-/// Maximum number of unanswered requests of all connections together. Each takes a few hundred
+/// Maximum number of unanswered acquires of all connections together. Each takes a few hundred
 /// bytes, so the limits per connection and per key do not bound memory by themselves.
 pub const IN_FLIGHT_TOTAL_COUNT_MAX: u64 = 4_000_000;
 
@@ -87,8 +87,8 @@ pub const KEY_COUNT_ALWAYS: usize = 256;
 pub const RECORD_MEMORY_SIZE_BYTES: usize = 128;
 /// Interval at which a member reports to the others.
 pub const REPORT_PAUSE: Duration = Duration::from_millis(500);
-/// Number of requests encoded into a snapshot per tick, so that the node keeps serving in between.
-/// A million requests take 0.6 s.
+/// Number of the lock table's storage slots that a snapshot scans per tick, so that the node keeps
+/// serving in between. A million slots take 0.6 s.
 pub const SNAPSHOT_SLICE_NODE_COUNT: u32 = 16_384;
 /// Interval at which a process that is not a member sends its status to all slots.
 pub const STATUS_PAUSE: Duration = Duration::from_millis(100);
@@ -115,8 +115,8 @@ pub const JOIN_REQUEST_PAUSE: Duration = Duration::from_millis(50);
 /// Maximum number of predecessor processes that a resumed member lists by incarnation. Older
 /// predecessors are only counted.
 pub const EARLIER_PROCESS_COUNT_MAX: usize = 64;
-/// A node writes a snapshot when its log file reaches this size, which limits how much it has to
-/// replay at startup.
+/// The smallest log file size at which a node writes a snapshot to limit how much it has to replay
+/// at startup. See also [`LOG_SIZE_PER_STORED_SNAPSHOT`].
 pub const LOG_FILE_SIZE_BYTES: u64 = 16 << 20;
 /// The next snapshot is only written once the log file is this many times as large as the last
 /// snapshot. This keeps snapshots to at most a third of what a node writes.
@@ -164,8 +164,8 @@ pub(crate) const TICK_TIME_MAX: Duration = Duration::from_millis(50);
 pub(crate) const SLOW_STEP_DOWN_PAUSE: Duration = Duration::from_secs(60);
 /// For this long after an operator's `step-down`, a node does not take over from a slower leader.
 pub(crate) const OPERATOR_STEP_DOWN_TIME: Duration = Duration::from_secs(3_600);
-/// When two nodes are compared as leaders, a node counts as reachable by clients if it has at least
-/// this percentage of the other node's connections.
+/// When two nodes are compared as leaders, a node only counts as reachable by clients if it has at
+/// least this percentage of the other node's connections.
 pub(crate) const CONNECTION_PERCENT_MIN: u64 = 90;
 /// A leader counts as busy if it reads more than this from clients between two reports. Its
 /// measured round trips then include queueing delays that any other leader would have too.
@@ -187,9 +187,9 @@ pub(crate) const REDIRECT_ROUND_COUNT_MIN: u32 = 3;
 /// How long the status keeps warning about a client that was cut off from the leader.
 pub(crate) const CUT_OFF_WARNING_TIME: Duration = Duration::from_secs(60);
 
-/// Number of lock table requests scanned per new session, to find disconnected clients that still
-/// hold locks. Disconnected clients without locks linger until a scan completes, but there are at
-/// most two of them per this many requests in the table.
+/// Number of the lock table's storage slots scanned per new session, to find the disconnected
+/// clients that still hold locks. Other disconnected clients are forgotten within two full scans,
+/// so at most two of them are remembered per this many slots.
 pub const CLIENT_SEARCH_STEP_COUNT: u32 = 64;
 
 /// Minimum silence before a waiter is skipped as frozen, however short its lease is. A live client

@@ -140,7 +140,7 @@ pub(crate) struct Request {
 /// Why a request was refused. The state did not change.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum RefusedReason {
-    /// Too many keys or requests.
+    /// The table has too many keys or requests, or has run out of tokens or arrival numbers.
     Capacity,
     /// The lease is out of range, or the number, order or size of the keys is invalid.
     Malformed,

@@ -39,7 +39,8 @@ impl Instant {
         Self(self.0.saturating_add(lease_nanoseconds(lease_seconds)))
     }
 
-    /// Returns the instant `duration` later, saturating 584 years after the origin.
+    /// Returns the instant `duration` later, saturating 584 years after the origin. `duration`
+    /// itself must fit into 64 bits of nanoseconds (584 years): a longer one wraps around.
     pub const fn after(self, duration: Duration) -> Self {
         Self(self.0.saturating_add(duration.as_nanos() as u64))
     }

@@ -111,15 +111,15 @@ pub struct MemberReport {
     pub checksum: Option<Checksum>,
     /// Requests that may hold a lock without a client. The leader revokes or withdraws them.
     pub(crate) orphans: Vec<Orphan>,
-    /// A ping value that the receiver immediately echoes in `answer`, to measure the round trip. 0
-    /// for none.
+    /// A ping value that the receiver immediately echoes in `answer`, to measure the round trip.
+    /// 0 for none.
     pub(crate) question: u64,
     /// Echoes the `question` of a report that the receiver sent earlier. 0 for none.
     pub(crate) answer: u64,
     /// How much more memory the sender has for locks.
     pub(crate) room_bytes: Option<u64>,
-    /// The number of keys in the sender's lock table when it measured `room_bytes`. A key counts
-    /// once for each request that holds or waits for it.
+    /// The size of the sender's lock table, in storage nodes, when it measured `room_bytes`. Each
+    /// grant or waiter takes at least one node per key. Learners don't report this.
     pub(crate) load: Option<u64>,
     /// Whether the sender cannot write its state directory. Only set in reports with a `question`.
     pub(crate) is_disk_failing: bool,
@@ -215,9 +215,11 @@ impl EpochStart {
 pub struct FreshStatus {
     /// Whether the process may bootstrap the cluster identity's first epoch.
     pub(crate) may_bootstrap: bool,
-    /// Whether the process may bootstrap a later epoch, in a forced recovery.
+    /// Whether the process is ready to take part in bootstrapping a later epoch. This doesn't imply
+    /// that it has a recovery permit.
     pub(crate) may_begin_again: bool,
-    /// What the process's state directory remembers of the previous epoch, if anything.
+    /// What the process knows of the previous epoch. Nodes of protocol version 5 only send this
+    /// while they have a valid recovery permit.
     pub record: Option<EpochRecord>,
     /// The minimum that the process requires for [`EpochStart::foreign_lease_seconds`]. `None` from
     /// release 0.1.1 or earlier, which would not wait for those leases if it became the first

@@ -129,8 +129,8 @@ impl Clients {
         self.last.get_mut(session.index() as usize).and_then(Option::take);
     }
 
-    /// Restarts the search. Must be called whenever the lock table has moved its requests in
-    /// memory.
+    /// Restarts the search for older sessions that still hold locks. Must be called whenever the
+    /// lock table has moved its requests in memory.
     pub(crate) const fn reset_search(&mut self) {
         self.place = 0;
     }

@@ -15,15 +15,15 @@ impl<L: Locks> Engine<L> {
         self.locks.set_memory_left(bytes);
     }
 
-    /// Frees the memory left over from ended locks, if the lock table is large compared with the
-    /// free memory, `bytes_left`.
+    /// Frees the memory left over from ended locks, if at least half of the lock table is unused
+    /// and the table is larger than the free memory, `bytes_left`.
     pub fn shrink(&mut self, bytes_left: usize) {
         while self.shrink_step(bytes_left, Instant::from_nanos(0)) {}
     }
 
-    /// Performs one short step of [`Self::shrink`]. Even with plenty of free memory, it frees what
-    /// has been unused for a few seconds. Returns whether it did any work, in which case it should
-    /// be called again soon.
+    /// Performs one short step of [`Self::shrink`]. Even with plenty of free memory, it shrinks a
+    /// table that has been half unused for a few seconds. Returns whether it did any work, in which
+    /// case it should be called again soon.
     #[doc(hidden)]
     pub fn shrink_step(&mut self, bytes_left: usize, now: Instant) -> bool {
         let has_moved = self.locks.shrink(bytes_left, now);

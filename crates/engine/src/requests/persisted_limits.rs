@@ -45,8 +45,8 @@ pub(crate) struct PersistedLimits {
     lease_seconds_wanted: u8,
     /// Whether the lease limit has been lowered in memory, but not yet on disk.
     is_lowered: bool,
-    /// Until when each lease length, indexed by seconds, counts as in use: [`LEASE_MEMORY_TIME`]
-    /// after a request for it could last be granted.
+    /// For each lease length in seconds, the time until which it counts as in use. That is
+    /// [`LEASE_MEMORY_TIME`] after the last moment at which a request for it could be granted.
     used_until: Box<[Instant; 256]>,
     next_review: Instant,
 }

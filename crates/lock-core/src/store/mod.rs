@@ -405,7 +405,7 @@ impl Store {
 
 /// The deadlines of leases and waits.
 impl Store {
-    /// Returns the request with the earliest deadline, if that has passed. See [`Timers::due`].
+    /// Returns the request with the earliest pending deadline, if that has passed.
     #[inline(always)]
     pub(crate) fn due(&mut self, now: Instant) -> Option<u32> {
         self.timers.due(now)

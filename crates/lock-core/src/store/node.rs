@@ -6,8 +6,8 @@
 //! index of the first member is enough to reach both ends.
 //!
 //! Each waiter also has a [*proxy*](State::Proxy) node. Proxies and links have no timer, so they
-//! reuse the timer's fields for the waiter's enqueue time and for their children in a [search
-//! tree](super::search_tree).
+//! reuse the timer's fields for the waiter's enqueue time and for their children in a
+//! [search tree](super::search_tree).
 
 use super::pool::{Neighbours as Ring, Pool, Slot};
 use crate::command::Owner;

@@ -161,8 +161,8 @@ impl Order {
         }
     }
 
-    /// Moves `member` from the end of its queue to its sorted position, which must be ahead of at
-    /// least one other waiter.
+    /// Moves `member` from the end of its queue to its sorted position. The caller must have
+    /// checked that it belongs ahead of at least one other waiter.
     fn sort_into_queue(
         &self,
         nodes: &mut Nodes,

@@ -1,6 +1,6 @@
 //! A ring buffer that finds the most recent grants by token. Most locks are released quickly, so
-//! their release doesn't have to hash the key, and they never enter the [owner
-//! index](super::owners).
+//! their release doesn't have to hash the key, and they never enter the
+//! [owner index](super::owners).
 
 use alloc::boxed::Box;
 

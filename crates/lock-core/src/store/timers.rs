@@ -142,7 +142,8 @@ impl Timers {
         (!self.is_idle()).then_some(self.deadline_min)
     }
 
-    /// Returns the request with the earliest deadline, if that has passed. The timer stays pending.
+    /// Returns the request with the earliest pending deadline, if that has passed. The timer stays
+    /// pending until it is stopped or marked as polled.
     pub(crate) fn due(&mut self, now: Instant) -> Option<u32> {
         if now < self.deadline_min || self.is_idle() {
             return None;
