@@ -5,8 +5,8 @@ use core::fmt;
 
 macro_rules! error_codes {
     ($($(#[$doc:meta])* $name:ident = $code:literal, $kinds:literal, $text:literal;)*) => {
-        /// Codes of an `E` reply. The server refused the request and changed nothing. Protocol,
-        /// "Reply frames".
+        /// Codes of an `E` reply. The refused request holds nothing and has released nothing.
+        /// Protocol, "Reply frames".
         #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
         #[repr(u8)]
         pub enum ErrorCode { $($(#[$doc])* $name = $code,)* }
@@ -44,13 +44,14 @@ error_codes! {
     BadKey = 1, "ARSG", "a key breaks the key rule";
     /// The lease is out of range.
     BadLease = 2, "AS", "lease out of range";
-    /// The server or node isn't serving requests yet, or has stopped serving them.
+    /// The server or node can't serve the request now, for example because it is starting, draining
+    /// or stopping. Also sent to a waiter that is skipped because its client seems frozen.
     NotActive = 3, "ARSG", "this server or node does not serve yet, or no longer";
     /// No leader is known, or there is no majority.
     NoLeader = 4, "ARSG", "no leader known, or no majority";
     /// The number of keys is outside 2–16, or they are not strictly ascending.
     BadKeySet = 5, "SG", "count outside 2-16, or keys not strictly ascending";
-    /// The token holds a lock, but the release's keys aren't exactly those of the grant.
+    /// The token holds one of the release's keys, but those aren't exactly the keys of the grant.
     GroupMismatch = 6, "RG", "the token is current but was granted for another set of keys";
     /// The token is 0.
     BadToken = 7, "RG", "token 0";

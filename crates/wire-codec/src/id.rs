@@ -2,8 +2,8 @@
 
 use core::num::NonZeroU64;
 
-/// A fencing token. It is never 0, and is greater than every earlier token from the same server or
-/// cluster identity.
+/// A fencing token. It is never 0, and grows with each grant of the same server or cluster identity
+/// (`tokens-grow`).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Token(NonZeroU64);
 

@@ -62,6 +62,6 @@ pub enum Step<T> {
         /// Size of the frame including its header. The next frame starts there.
         size: usize,
     },
-    /// The input is valid so far, but ends within the frame.
+    /// The input ends within the frame. The body isn't checked until it is complete.
     Incomplete,
 }

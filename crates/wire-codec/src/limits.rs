@@ -18,8 +18,8 @@ pub const WAIT_SECONDS_MAX: u8 = 255;
 pub const LEASE_SECONDS_MIN: u8 = 1;
 /// Maximum length of a lease.
 pub const LEASE_SECONDS_MAX: u8 = 250;
-/// The lowest fencing token. A withdrawal is encoded as a release with a request id in its token
-/// field. That id must be below this value, so that it can't be mistaken for a real token.
+/// A lower bound on fencing tokens. A withdrawal is encoded as a release with a request id in its
+/// token field. That id must be below this value, so that it can't be mistaken for a real token.
 pub const TOKEN_MIN: u64 = 1 << 40;
 
 /// Size of the fields before the key in an acquire (`A`): request id u64, wait u8, lease u8.

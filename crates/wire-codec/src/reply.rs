@@ -28,7 +28,7 @@ pub enum Reply {
     ReleasedSet { request_id: RequestId },
     /// `N`: the token does not hold the key.
     NotHeld { request_id: RequestId },
-    /// `T`: the wait ended before the grant. The request will never be granted.
+    /// `T`: the acquire timed out, or was withdrawn while waiting. It will never be granted.
     TimedOut { request_id: RequestId },
     /// `B`: a capacity limit was reached.
     Busy { request_id: RequestId },
@@ -36,7 +36,7 @@ pub enum Reply {
     Moved { request_id: RequestId, leader: Option<Slot> },
     /// `I`: leadership was lost during the request, which may or may not have taken effect.
     Indeterminate { request_id: RequestId },
-    /// `E`: the request was refused. Nothing was changed.
+    /// `E`: the request was refused. It holds nothing and has released nothing.
     Refused { request_id: RequestId, code: ErrorCode },
     /// `L`: announces the current leader, which may be unchanged. Not an answer to a request.
     Leader { leader: Option<Slot> },

@@ -18,7 +18,8 @@ pub struct RequestFrame<'a> {
     pub request_id: RequestId,
     /// The kind of request.
     pub kind: RequestKind,
-    /// The validated operation, or the error code that the server should reply with.
+    /// The validated operation, or the error code for its first invalid value. A renewal yields
+    /// `BadKey` here, and has to be decoded as a [`Restart`](crate::Restart).
     pub operation: Result<Operation<'a>, ErrorCode>,
 }
 
@@ -211,7 +212,7 @@ impl<'a> Writer<'a> {
 /// Encodes a single-key acquire (`A`) into `buffer` and returns the frame.
 ///
 /// # Errors
-/// If the key or lease is invalid, returns the code that the server would answer with.
+/// Returns [`ErrorCode::BadKey`] or [`ErrorCode::BadLease`] if the key or lease is invalid.
 pub fn encode_acquire<'a>(
     buffer: &'a mut [u8; REQUEST_SIZE_BYTES_MAX],
     request_id: RequestId,
@@ -231,7 +232,7 @@ pub fn encode_acquire<'a>(
 /// Encodes a single-key release (`R`) into `buffer` and returns the frame.
 ///
 /// # Errors
-/// If the key is invalid, returns the code that the server would answer with.
+/// Returns [`ErrorCode::BadKey`] if the key is invalid.
 pub fn encode_release<'a>(
     buffer: &'a mut [u8; REQUEST_SIZE_BYTES_MAX],
     request_id: RequestId,
@@ -249,7 +250,7 @@ pub fn encode_release<'a>(
 /// Encodes the acquire of a key set (`S`) into `buffer` and returns the frame.
 ///
 /// # Errors
-/// If the key set or lease is invalid, returns the code that the server would answer with.
+/// If the key set or lease is invalid, returns the protocol's error code for it.
 pub fn encode_acquire_set<'a, 'k>(
     buffer: &'a mut [u8; REQUEST_SIZE_BYTES_MAX],
     request_id: RequestId,
@@ -269,7 +270,7 @@ pub fn encode_acquire_set<'a, 'k>(
 /// Encodes the release of a key set (`G`) into `buffer` and returns the frame.
 ///
 /// # Errors
-/// If the key set is invalid, returns the code that the server would answer with.
+/// If the key set is invalid, returns the protocol's error code for it.
 pub fn encode_release_set<'a, 'k>(
     buffer: &'a mut [u8; REQUEST_SIZE_BYTES_MAX],
     request_id: RequestId,

@@ -211,7 +211,7 @@ extern "C" fn record_signal(signal: i32, info: *mut libc::siginfo_t, _: *mut lib
 /// Whether the terminal has sent the signal to all processes of this job.
 #[cfg(target_os = "linux")]
 fn has_reached_job(signal: i32, info: &libc::siginfo_t) -> bool {
-    // A terminal hangup is sent only to the session leader, not to the whole job.
+    // If we lead the session, a terminal hangup is sent to us alone, not to the whole job.
     // SAFETY: neither call has preconditions. `getsid` returns 0 if the session leader is outside
     // our PID namespace.
     let is_leader = || unsafe { libc::getsid(0) == libc::getpid() };

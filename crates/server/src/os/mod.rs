@@ -1,6 +1,7 @@
 //! The operating system: system calls, signals, systemd, the log and memory.
 //!
-//! A module that is only for Unix has a counterpart with the same items in `windows/`.
+//! A module that is only for Unix has a counterpart in `windows/`, with the items that portable
+//! code needs.
 
 #[cfg(unix)]
 pub(crate) mod admin_socket;

@@ -39,8 +39,8 @@ impl Signals {
         Ok(Self { reload })
     }
 
-    /// Starts listening for the signals that stop the server. Until this is first called, they kill
-    /// the process immediately.
+    /// Starts listening for the signals that stop the server. Until this is first called, they keep
+    /// their inherited action, which is normally to kill the process.
     ///
     /// # Errors
     /// Fails if the process has run out of file descriptors.

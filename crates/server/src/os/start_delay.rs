@@ -13,9 +13,9 @@ const PAUSE: Duration = Duration::from_millis(100);
 
 /// Runs a startup step, and logs a warning if it is slow.
 ///
-/// The step may remove the saved locks from the state directory. So if a signal in `stop` arrives,
-/// the step is allowed to finish, and the server then saves the locks again. The process only exits
-/// here if the step still hangs after the signal.
+/// The step may take over the saved locks, which invalidates them in the state directory. So if a
+/// signal in `stop` arrives, the step is allowed to finish, and the server then saves the locks
+/// again. The process only exits here if the step still hangs after the signal.
 pub(crate) fn report_delay<T>(mut stop: Vec<Signal>, step: impl FnOnce() -> T) -> T {
     let (done, end) = channel::<()>();
     let watch = move || {

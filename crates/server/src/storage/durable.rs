@@ -1,9 +1,9 @@
 //! The files of a durable single server: the same log files as a cluster node's, plus the `state`
 //! file.
 //!
-//! **Invariant:** The log is only valid while `state` has version 3, and is only created while
-//! `state` has an earlier version. So after a crash while the log is being created or abandoned,
-//! the next start finds either a complete log or the files of a non-durable server.
+//! **Invariant:** The log is only valid while `state` has version 3, and a starting server only
+//! creates it while `state` has an earlier version. So after a crash during a switch to or from the
+//! log, the next start finds either a complete log or the files of a non-durable server.
 
 use super::directory::StateError;
 use super::node_files::{Names, NodeFiles};
@@ -45,7 +45,8 @@ fn log_files(state: &StateDir) -> Result<NodeFiles, StateError> {
 }
 
 /// Describes a previous run whose log is unusable: its locks are unknown, and its token ceiling is
-/// set well above the newest readable token. `token_floor` comes from the `state` file, or is 0.
+/// set well above the newest readable token. The ceiling is 0 if no token is known. `token_floor`
+/// comes from the `state` file, or is 0.
 pub(crate) fn without_log(state: &StateDir, token_floor: u64) -> Result<Predecessor, StateError> {
     let newest = newest_token(&mut log_files(state)?);
     let token_ceiling = match newest.map_err(|error| explain(state.path(), error))?.max(token_floor)

@@ -41,8 +41,8 @@ pub(crate) struct ForeignLocks {
 }
 
 impl ForeignLocks {
-    /// Finds the foreign locks that a cluster node must wait for. `None` once the node has been a
-    /// member, because its cluster already waited when it first started.
+    /// Finds the foreign locks that a cluster node must wait for. There are none once it may have
+    /// been a member, because its cluster already waited when it first started.
     ///
     /// # Errors
     /// If the directory belongs to the same id with another number of slots.

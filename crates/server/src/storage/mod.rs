@@ -1,4 +1,4 @@
-//! The state directory: the names and formats of all its files.
+//! The state directory: locking it, and naming, reading and writing its files.
 
 pub(crate) mod checked_file;
 pub(crate) mod directory;

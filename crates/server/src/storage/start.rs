@@ -18,7 +18,8 @@ pub(crate) struct Start {
     pub(crate) token_floor: u64,
     /// How long to wait before the first grant.
     pub(crate) wait: Duration,
-    /// How far the tokens are ahead of the clock, because the clock was set back.
+    /// How far the tokens will still be ahead of the clock after the wait, for example because the
+    /// clock was set back.
     pub(crate) lead: Duration,
 }
 

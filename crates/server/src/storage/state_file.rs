@@ -14,7 +14,7 @@ const FIRST_LINE_OF_FIRST_VERSION: &str = "ticketing-server state 1";
 /// floor follows.
 const IN_LOG_PREFIX: &str = "ticketing-server state 3\ntoken_floor ";
 const LINE_COUNT: usize = 4;
-/// The maximum number of bytes to read from a state file. Valid text is much shorter.
+/// The maximum number of bytes to parse as a [`Head`]. Valid text is much shorter.
 const SIZE_BYTES_MAX: u64 = 4_096;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -1,5 +1,5 @@
-//! A queue that serves source addresses round-robin, and each source's items in order. A source
-//! with a thousand items queued delays another source by only one item.
+//! A queue that serves source addresses round-robin, and each source's items in order. Even a
+//! source with a thousand items queued gets only one turn per round.
 
 use super::source::Source;
 use std::collections::BTreeMap;
@@ -20,7 +20,7 @@ pub(crate) struct Turn {
     number: u64,
 }
 
-/// How many items a source has queued, and the round of its latest one.
+/// How many items a source has queued, and the round of the last one that it pushed.
 #[derive(Debug)]
 struct Backlog {
     count: usize,

@@ -34,7 +34,7 @@ impl ListenError {
         }
     }
 
-    /// Whether another process uses the address.
+    /// Whether the address is already in use.
     pub(crate) fn is_in_use(&self) -> bool {
         self.error.kind() == io::ErrorKind::AddrInUse
     }
@@ -96,8 +96,8 @@ pub(crate) fn limit_buffers(listener: &TcpListener, size_bytes: usize) {
     let _ = socket.set_send_buffer_size(size_bytes);
 }
 
-/// Accepts connections for ever, passing each to `take`. If accepting fails, closes an
-/// unauthenticated connection to free a file descriptor.
+/// Accepts connections for ever, passing each to `take`. If accepting fails, tries to free a file
+/// descriptor by closing an unauthenticated connection.
 pub(crate) async fn accept(
     listener: TcpListener,
     take: impl Fn(TcpStream, SocketAddr),

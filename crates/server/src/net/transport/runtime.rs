@@ -24,8 +24,8 @@ pub fn runtime(thread_count: usize) -> io::Result<Runtime> {
     builder.enable_all().thread_keep_alive(FOR_EVER).build()
 }
 
-/// Starts the blocking thread for DNS lookups of peers in advance. Otherwise tokio would start it
-/// on demand, and panic if the system refused to create a thread at that point.
+/// Starts a blocking thread in advance, for DNS lookups of peers. tokio starts such threads on
+/// demand, and panics if the system refuses to create the first one.
 pub(crate) fn start_lookup_thread() {
     tokio::task::spawn_blocking(|| ());
 }

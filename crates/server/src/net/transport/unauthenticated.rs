@@ -3,14 +3,15 @@
 //! Memory is counted in *places*, each the size of a connection that has sent nothing.
 //!
 //! Connections are in one of two groups, depending on whether the server has signed their TLS
-//! handshake, and are displaced from the larger group. In a *crowd* (a burst of handshakes), nearly
-//! all are waiting for a signature, so the few signed ones can finish. If attackers send a
-//! `ClientHello` and go silent, the signed group becomes the larger one and loses connections.
+//! handshake, and are displaced from the larger group (see [`Group::size`]). In a *crowd* (a burst
+//! of handshakes), nearly all are waiting for a signature, so the few signed ones can finish. If
+//! attackers send a `ClientHello` and go silent, the signed group becomes the larger one and loses
+//! connections.
 //!
 //! A host that opens thousands of connections responds slowly on each, and displacing them only
 //! adds retries to its load. So if authenticated clients were slower than network latency explains,
 //! and more connections from their address are about to be displaced, the server pauses accepting.
-//! New connections then wait in the kernel's queue. Only clients with a valid token can cause a
+//! New connections then wait in the kernel's queue. Only clients that authenticate can cause a
 //! pause. However, if clients are always this slow and share their address with a flood, the flood
 //! is mistaken for their own burst, and logins take seconds or have to be retried.
 
@@ -59,8 +60,8 @@ struct Places {
     /// Connections whose TLS handshake the server hasn't signed yet, or all if TLS is off.
     unsigned: Group,
     signed: Group,
-    /// The recent excess of slow handshakes over fast ones, counting only clients that
-    /// authenticated during a burst of connections.
+    /// The recent excess of slow handshakes over fast ones, up to [`CROWD_SLOW_COUNT_MIN`]. Counts
+    /// clients that authenticate during a burst, while their source is next to lose a connection.
     slow_count: usize,
     /// Until this time, accepting pauses whenever too many handshakes are pending.
     pause_end: Option<Instant>,
@@ -120,7 +121,7 @@ impl UnauthenticatedConnections {
     }
 
     /// Like [`Self::enter`], but if `has_memory` returns `false`, the new connection has to
-    /// displace another even below the limits.
+    /// displace another even below the limits, and is refused if there is none.
     pub(crate) fn enter_if(
         self: &Arc<Self>,
         source: Source,
@@ -185,7 +186,7 @@ impl Place {
     }
 
     /// Awaits work on the server's side, which doesn't count against the handshake's time limit.
-    /// Meanwhile, idle connections from the same source are displaced before this one.
+    /// Meanwhile, idle connections of the same source and group are displaced before this one.
     pub(crate) async fn wait_for_server<T>(&mut self, work: impl Future<Output = T>) -> T {
         self.set_standing(|step| Standing::Busy(Reverse(step)));
         let result = work.await;
@@ -194,7 +195,8 @@ impl Place {
     }
 
     /// Records that the server has signed this connection's TLS handshake. The connection now takes
-    /// `place_count` units of the memory budget, displacing others if necessary.
+    /// `place_count` units of the memory budget, and connections are displaced until the budget is
+    /// met.
     pub(crate) fn record_signature(&mut self, place_count: usize) {
         if std::mem::replace(&mut self.is_signed, true) {
             return;

@@ -1,4 +1,5 @@
-//! An allocator that counts allocated bytes. Serving requests doesn't allocate, so it isn't slowed.
+//! An allocator that counts allocated bytes. The counting costs little, because serving requests
+//! doesn't allocate in the steady state.
 
 use std::alloc::{GlobalAlloc, Layout, System};
 use std::sync::atomic::{AtomicUsize, Ordering};

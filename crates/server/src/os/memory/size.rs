@@ -4,7 +4,7 @@ use crate::limits::MEMORY_LIMIT_SIZE_BYTES_MIN;
 use std::str::FromStr;
 use ticketing_auth::bare;
 
-/// A memory limit that is large enough for the server to run.
+/// A memory limit that is no smaller than the minimum that the server accepts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct MemorySize(usize);
 

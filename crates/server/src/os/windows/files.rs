@@ -1,5 +1,5 @@
-//! File operations on Windows. They lack two things that a state directory needs: durable directory
-//! entries, and a way to identify an open file.
+//! File operations on Windows. They lack what a state directory needs, notably durable directory
+//! entries and a way to identify an open file.
 
 use std::fs::{File, Metadata, OpenOptions};
 use std::io::{self, ErrorKind};

@@ -22,10 +22,10 @@ const CLIENTS_VERSION: u32 = 1;
 /// How many bytes to read from the start of a file to find its format version.
 const BEGINNING_SIZE_BYTES: u64 = 64;
 
-/// Checks that no file of the directory has a newer format. Changes nothing.
+/// Checks that none of `state`, `locks` and `clients` has a newer format. Changes nothing.
 ///
 /// # Errors
-/// If a file has a newer format or cannot be read. The error names the first such file.
+/// If a file has a newer format, or `state` or `locks` cannot be read. The error names the file.
 pub(crate) fn check_versions(directory: &Path) -> Result<(), StateError> {
     check(&directory.join(FILE_NAME), |bytes| line(bytes, FILE_NAME) > Some(STATE_VERSION))?;
     check(&directory.join(FILE_NAME_LOCKS), |bytes| number(bytes) > Some(LOCKS_VERSION))?;

@@ -46,7 +46,7 @@ struct Reader {
 pub(crate) struct CredentialStatus {
     condition: Mutex<Condition>,
     tokens: Option<ClientTokens>,
-    /// Warnings about the settings, which can't change while the server is running.
+    /// Warnings about the settings. They are fixed at startup.
     warnings: Vec<String>,
 }
 

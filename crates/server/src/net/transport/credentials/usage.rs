@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 use ticketing_engine::requests::logins::Login;
 
-/// Shown instead of the location of a token that is no longer configured.
+/// Shown as a token's location once it has been removed from the settings or from its application.
 const REMOVED: &str = "removed";
 
 /// The connection count of each token that is accepted or still in use.
