@@ -4,7 +4,8 @@
 pub const TOKEN_SIZE_BYTES_MIN: usize = 16;
 /// Maximum size of a token.
 pub const TOKEN_SIZE_BYTES_MAX: usize = 4096;
-/// Maximum number of tokens in a file. Rotation needs two, and each costs a hash per handshake.
+/// Maximum number of tokens in a token file. Rotation needs two, and each costs a hash per
+/// handshake.
 pub const TOKEN_COUNT_MAX: usize = 16;
 /// Maximum size of a token file. It fits a full set of maximum-length tokens in UTF-16, plus the
 /// same amount of space for comments.

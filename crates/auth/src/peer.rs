@@ -24,8 +24,7 @@ pub enum PeerSide {
 /// The accepted peer tokens, newest first.
 #[derive(Clone)]
 pub struct PeerTokens {
-    /// One derived key per token form (see [`TokenForms`]). The first forms of all tokens come
-    /// before any second forms.
+    /// The key derived from each token form, in the order that [`Self::form_count`] describes.
     keys: Vec<[u8; 32]>,
     set: TokenSet,
 }
@@ -77,8 +76,9 @@ impl PeerTokens {
         self.set.count()
     }
 
-    /// Returns the total number of token [forms](TokenForms), which a dialer tries in turn. Second
-    /// (cleaned) forms are indexed like extra tokens, after the first forms of all tokens.
+    /// Returns how many [forms](TokenForms) (spellings) of the tokens a dialer can try. A token
+    /// with stray quotes or blanks can have two: with and without them. Forms are indexed from 0,
+    /// starting with the first form of every token, followed by any second forms.
     pub fn form_count(&self) -> usize {
         self.keys.len()
     }

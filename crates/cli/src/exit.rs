@@ -23,7 +23,7 @@ pub(crate) const INTERNAL: Code = Code(70);
 pub(crate) const NOT_ACQUIRED: Code = Code(75);
 /// The acquire got no definite answer, so the lock may or may not be held.
 pub(crate) const INDETERMINATE: Code = Code(76);
-/// The server refused the token.
+/// The server refused the token, or its cluster has another fingerprint.
 pub(crate) const UNAUTHORIZED: Code = Code(77);
 /// Several independent servers answer at one address.
 pub(crate) const SEVERAL_SERVERS: Code = Code(78);

@@ -1,4 +1,4 @@
-//! Splits `ticketing lock` into two processes.
+//! Splits `ticketing lock` into two processes on Linux.
 //!
 //! The *front* is the process that the caller started. It only forwards signals and waits, so a
 //! shell may stop or kill it at any time. Its child, the *keeper*, holds the lock and runs the

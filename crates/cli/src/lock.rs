@@ -206,8 +206,8 @@ fn variables(ticket: &TicketSet, terms: &Terms, lock: &Lock) -> Vec<Variable> {
     let mut variables = vec![
         (FENCING_TOKEN_VARIABLE, Some(ticket.token().to_string())),
         ("TICKETING_VALID_BEFORE", valid_before),
-        // By default the command gets no tokens, because they would leak to its children and crash
-        // reports. The peer token of a server that shares this environment is always removed.
+        // Secrets in the environment would leak to the command's children and crash reports. Always
+        // remove a server's peer token, and remove the client token unless `--pass-token` is given.
         ("TICKETING_PEER_TOKEN", None),
     ];
     let url = lock.settings.url_for_command(lock.pass_token);

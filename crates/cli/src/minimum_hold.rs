@@ -54,8 +54,8 @@ impl MinimumHold {
 
     /// Acquires the minimum-hold key for a run. The caller must already hold the main lock.
     ///
-    /// Another call may be probing the key. If `waits` is set, this waits for the probe to finish.
-    /// Otherwise this run is skipped, which leaves the job to the probing call.
+    /// Another call may be probing the key. If `waits` is set, this waits briefly for the probe to
+    /// finish. Otherwise this run is skipped, which leaves the job to the probing call.
     pub(crate) async fn acquire(&self, broker: &Broker, waits: bool) -> Result<TicketSet, Failure> {
         self.take(broker, self.lease, waits).await.map_err(|error| match error {
             Error::Timeout => self.skip(),
@@ -73,7 +73,8 @@ impl MinimumHold {
     pub(crate) async fn watch(&self, broker: &Broker, stop: impl Future) -> Result<(), Failure> {
         let mut stop = pin!(stop);
         loop {
-            // Never cancel a probe: it could leave the key held and block this call's own run.
+            // Don't let `stop` cancel a probe: that could leave the key held and block this call's
+            // own run.
             match self.take(broker, PROBE_LEASE, true).await {
                 Ok(probe) => drop(probe.release().await),
                 Err(Error::Timeout) => return Err(self.skip()),
@@ -97,8 +98,9 @@ impl MinimumHold {
         let take =
             |wait| broker.acquire_set(&self.keys, AcquireOptions::new().wait(wait).lease(lease));
         match take(Duration::ZERO).await {
-            // Wait a tenth of the lease, so that another call's probe can finish. An active minimum
-            // hold can't expire in that time, because the server adds an eighth to every lease.
+            // Wait at most a tenth of `--hold-min`, so that another call's probe can finish. If the
+            // last run began less than `--hold-min` ago, its lock on the key outlasts this wait,
+            // because the server adds an eighth to every lease.
             Err(Error::Timeout) if waits => {
                 timeout(self.lease / 10, take(PROBE_WAIT)).await.unwrap_or(Err(Error::Timeout))
             }

@@ -14,7 +14,7 @@ use tokio::time::sleep;
 
 /// The lease for test locks. It is short, so that the key is soon free again if a release fails.
 const LEASE: Duration = Duration::from_secs(5);
-/// How long `--all` waits for a silent address: longer than connecting and a handshake may take.
+/// How long `--all` waits for a silent address: enough for one TCP connect and one handshake.
 const ALL_LIMIT: Duration = Duration::from_secs(16);
 /// How long to wait for a silent address before warning about it, when `--all` isn't given.
 const WARNING_LIMIT: Duration = Duration::from_secs(1);

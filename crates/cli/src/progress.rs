@@ -78,8 +78,8 @@ impl Progress {
         }
     }
 
-    /// Warns once if the token is refused, even without a terminal. The acquire keeps trying,
-    /// because the server may be about to load a new token.
+    /// Warns once if the token is refused during a wait longer than [`SHORT_WAIT`], even without a
+    /// terminal. The acquire keeps trying, because the server may be about to load a new token.
     pub(crate) async fn report_refusal(&self, lock: &Lock, messages: &Messages) -> Infallible {
         if lock.whole_wait() > SHORT_WAIT {
             let is_refusal =
@@ -98,7 +98,8 @@ impl Progress {
     }
 }
 
-/// Reports each outage during a long wait, even without a terminal.
+/// Prints the broker's warnings about prolonged outages during a long wait, even without a
+/// terminal.
 pub(crate) async fn report_outages(broker: &Broker, messages: &Messages) -> Infallible {
     let mut warnings = broker.divert_warnings();
     while let Some(warning) = warnings.recv().await {

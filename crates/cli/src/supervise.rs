@@ -47,7 +47,8 @@ pub(crate) struct Supervisor<'a> {
     messages: &'a Messages,
     /// The processes that must end before the lock does.
     reach: Reach,
-    /// The last signal that asked the command to end.
+    /// The last signal that asked this program to end. [`Self::wait_for_rest`] clears it, to notice
+    /// signals that arrive after the command has exited.
     interruption: Option<i32>,
     /// Whether to keep sending SIGKILL. Once isn't enough, because a process may fork while we are
     /// listing the descendants.
@@ -120,9 +121,9 @@ impl<'a> Supervisor<'a> {
         true
     }
 
-    /// Gives the processes that the command left behind time to finish, then terminates them,
-    /// because they may still be using the protected resource. Returns an exit code if the end of
-    /// the lease or a signal cut the wait short.
+    /// Waits for the processes that the command left behind, or terminates them, because they may
+    /// still be using the protected resource. Returns an exit code if the end of the lease cut the
+    /// wait short, or if a signal asked this program to end during the wait.
     async fn wait_for_rest(&mut self) -> Option<Code> {
         let status = self.processes.status().expect("the command has ended");
         let cause = self.interruption.take().or(ending_signal(status).filter(|n| asks_to_end(*n)));
@@ -130,8 +131,8 @@ impl<'a> Supervisor<'a> {
             self.reach = Reach::All;
         }
 
-        // Even if we didn't forward the signal to the remaining processes, they may have received
-        // it another way, so let them finish in that case too.
+        // With `--signal all`, terminate the rest at once if the command failed after a signal. In
+        // other modes, someone else may have told them to stop, so give them time to finish.
         let recipients = self.terms.recipients;
         let may_finish = cause.is_none() || status.success() || recipients != Recipients::All;
 
@@ -158,8 +159,9 @@ impl<'a> Supervisor<'a> {
         self.interruption.map(exit::of_signal)
     }
 
-    /// Terminates all processes because the lease is ending. This is final, even if a renewal of
-    /// the long hold succeeds in the meantime.
+    /// Asks all processes to exit because the lease is ending, if there is still time. The caller
+    /// kills any that remain. This is final, even if a renewal of the long hold succeeds in the
+    /// meantime.
     async fn cut_off(&mut self, action: &str) {
         self.reach = Reach::All;
         let jump = self.jumps.within(self.terms.lease);
@@ -173,7 +175,8 @@ impl<'a> Supervisor<'a> {
         }
     }
 
-    /// Sends SIGTERM and waits up to the grace period. Returns whether the processes have exited.
+    /// Sends SIGTERM and waits up to the grace period, unless SIGKILL is already due. Returns
+    /// whether the processes have exited.
     async fn terminate(&mut self, termination: Termination) -> bool {
         if !self.terms.until_kill(self.ticket).is_zero() {
             match termination {

@@ -17,8 +17,8 @@ const KILLED: u32 = 128 + SIGKILL as u32;
 /// An environment variable for the command. A value of `None` unsets it.
 pub(crate) type Variable = (&'static str, Option<String>);
 
-/// Which of the command's processes to signal or wait for. On Windows every variant means the whole
-/// job object, so no daemon survives.
+/// Which of the command's processes to signal or wait for. Windows ignores this: waiting and
+/// killing always cover the whole job object, so no daemon survives.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Reach {
     Command,
@@ -70,7 +70,8 @@ impl Processes {
         self.status.is_some() && self.job.is_empty()
     }
 
-    /// Kills the job object for SIGKILL, and sends Ctrl-Break for any other termination signal.
+    /// Kills the job object for SIGKILL. For any other termination signal, sends Ctrl-Break if the
+    /// command is still running.
     pub(crate) fn signal(&mut self, number: i32, _: Reach) {
         self.reap();
         if number == SIGKILL {

@@ -7,7 +7,7 @@ use ticketing_wire_codec::limits::KEY_SIZE_BYTES_MAX;
 
 /// Maximum size of a generated key. It leaves space for the `#min` suffix of a minimum-hold key.
 const NAME_SIZE_BYTES_MAX: usize = KEY_SIZE_BYTES_MAX - "#min".len();
-/// How many bytes of an overlong name are kept in front of the `#` and the hash.
+/// Maximum number of bytes of an overlong name to keep in front of the `#` and the hash.
 const START_SIZE_BYTES_MAX: usize = NAME_SIZE_BYTES_MAX - "#".len() - 2 * SHA256_OUTPUT_LEN;
 
 /// Turns a name that comes from data, such as a path or a URL, into a valid key.

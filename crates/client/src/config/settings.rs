@@ -10,7 +10,8 @@ use ticketing_auth::{ClientToken, TokenFault, TokenSet};
 /// Where the servers are, and how to connect to them. Unset fields are empty or `None`.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Settings {
-    /// The text of an invalid address is not kept, because it may be a URL with a token.
+    /// Each address, or why it is invalid. Parsed at once, so that a misplaced URL with a token is
+    /// never stored.
     pub(crate) addresses: Vec<Result<Address, Error>>,
     pub(crate) fingerprint: Option<Fingerprint>,
     pub(crate) token: Option<TokenSource>,
