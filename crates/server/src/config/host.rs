@@ -1,4 +1,4 @@
-//! Parses and validates the hosts in `--slots` and `--hosts`.
+//! Parses and validates the hosts in `--cluster-slots`, `--slots` and `--hosts`.
 
 use super::values::list_item;
 use rustls::pki_types::ServerName;

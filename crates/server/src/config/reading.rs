@@ -103,9 +103,9 @@ pub(crate) fn read_with_files<P: Parser>(
     (Reading { arguments, faults }, files)
 }
 
-/// Moves the settings' flags in front of the subcommand, where clap expects them. Making the flags
-/// global wouldn't work: `release` has its own `--token`, and clap would check `requires` and
-/// `conflicts_with` separately on each side of the subcommand.
+/// Moves the settings' non-global flags in front of the subcommand, where clap expects them. Making
+/// them all global wouldn't work: `release` has its own `--token`, and clap would check `requires`
+/// and `conflicts_with` separately on each side of the subcommand.
 fn with_settings_first(
     program: &Command,
     arguments: impl Iterator<Item = OsString>,

@@ -50,9 +50,10 @@ pub(super) async fn end_sessions(
     let _ = tokio::join!(closed, recorded);
 }
 
-/// Waits until all sessions have ended. If no session ends within `limits.patience`, or after
-/// [`STOP_READ_TIME_MAX`], closes the sessions with unread replies and revokes their undelivered
-/// grants. Returns the number of sessions that it gave up on.
+/// Waits for all sessions to end, at most until `limits.until`. Checks progress at intervals of
+/// `limits.patience`: if no session has ended, or [`STOP_READ_TIME_MAX`] has passed, closes the
+/// sessions with unread replies and revokes their undelivered grants. Returns the number of
+/// sessions that it gave up on.
 async fn wait_for_sessions(
     shared: &Shared,
     mut all_ended: Receiver<()>,

@@ -25,10 +25,11 @@ const RENEWALS_PER_LEASE: u32 = 3;
 const LATENESS_MAX: Duration = Duration::from_secs(1);
 /// The longest that a healthy cluster takes from receiving a renewal to applying it.
 const COMMIT_TIME_MAX: Duration = Duration::from_millis(200);
-/// How many connections a search may close per overdue hold, which is as many as one client has.
+/// How many connections a search may close per overdue hold, which is as many as one client opens
+/// to a single server.
 const CONNECTIONS_PER_HOLD_MAX: usize = 2;
-/// How long to keep searching for lost connections after refusing a client, which will retry
-/// within 3.2 s.
+/// How long to keep searching for lost connections after refusing a client, whose reconnect
+/// back-off is at most 3.2 s before jitter.
 const SEARCH_TIME: Duration = Duration::from_secs(4);
 /// Shortest pause between two searches.
 const SEARCH_PAUSE_MIN: Duration = Duration::from_millis(250);
@@ -52,7 +53,8 @@ struct Hold {
     key: Vec<u8>,
     /// The session that acquired the lock. That session may have ended since.
     owner: SessionId,
-    /// The IP address of the owner's client, if this server knows it.
+    /// The IP address of the owner's client, if this server knows it. Otherwise, connections from
+    /// any host may be closed when the hold is overdue.
     host: Option<IpAddr>,
     renewed_at: Instant,
     due_at: Instant,

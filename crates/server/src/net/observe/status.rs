@@ -58,7 +58,7 @@ pub(crate) struct Status {
 }
 
 impl Status {
-    /// Collects the current status. This takes a few microseconds, however many locks there are.
+    /// Collects the current status. The cost doesn't depend on the number of locks.
     pub(crate) fn read(shared: &Shared, credentials: &CredentialStatus) -> Self {
         let mut memory = memory::usage();
         let log = shared.cluster(|engine, now| {

@@ -85,8 +85,8 @@ impl RefusalLog {
         Self(Mutex::new(LoggedRefusals { since: now, refusals: BTreeSet::new() }))
     }
 
-    /// Whether to log a refusal. Each combination of address and reason is logged once per period,
-    /// up to [`LOGGED_REFUSAL_COUNT_MAX`] combinations.
+    /// Whether to log a refusal. If so, its address and reason are remembered, which suppresses
+    /// repeats until the period ends or a handshake from that address succeeds.
     fn should_log(&self, address: IpAddr, refusal: &str, now: Instant) -> bool {
         let mut logged = self.lock();
         if logged.since.until(now) >= LOGGED_REFUSAL_TIME {

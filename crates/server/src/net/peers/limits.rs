@@ -4,10 +4,10 @@ use crate::limits::DESCRIPTOR_RESERVE_COUNT;
 use std::time::Duration;
 use ticketing_raft_log::limits::{APPEND_SIZE_BYTES_MAX, APPENDS_IN_FLIGHT_MAX};
 
-/// Largest send buffer that a link keeps for reuse. Only a peer that is catching up needs more.
+/// Largest send buffer that a link keeps for reuse. A peer that is catching up may need more.
 pub(super) const SPARE_FRAMES_SIZE_BYTES_MAX: usize = 128 * 1024;
-/// Maximum bytes queued for one peer. Beyond this the link is closed, and Raft later resends the
-/// entries that the peer is missing.
+/// A link is closed if more bytes than this are queued for it when a write begins. Raft later
+/// resends the entries that the peer is missing.
 pub(super) const QUEUED_SIZE_BYTES_MAX: usize = 32 << 20;
 // The queue must fit all the appends that can be in flight to a peer that is catching up.
 const _: () = assert!(
@@ -31,7 +31,7 @@ pub(super) const PEER_CONNECT_TIME_MAX: Duration = Duration::from_secs(5);
 pub(super) const PEER_HANDSHAKE_TIME_MAX: Duration = Duration::from_secs(3);
 /// Pause before a closed or refused link is opened again.
 pub(super) const REDIAL_PAUSE: Duration = Duration::from_millis(100);
-/// A snapshot transfer is aborted after this time without progress.
+/// Time limit for sending or receiving each chunk of a snapshot.
 pub(super) const SNAPSHOT_SILENCE_TIME_MAX: Duration = Duration::from_secs(5);
 /// Time limit for the receiver to decode and confirm a complete snapshot.
 pub(super) const SNAPSHOT_TAKEN_TIME_MAX: Duration = Duration::from_secs(60);
@@ -51,7 +51,7 @@ pub(super) const UNAUTHENTICATED_PEER_COUNT_MAX: usize = 64;
 // The reserve of file descriptors must also cover links, snapshot connections and the server's
 // basic needs.
 const _: () = assert!(UNAUTHENTICATED_PEER_COUNT_MAX as u64 + 64 <= DESCRIPTOR_RESERVE_COUNT);
-/// Maximum number of refusals logged per [`LOGGED_REFUSAL_TIME`].
+/// How many logged refusals are remembered to suppress repeats. At the limit, no more are logged.
 pub(super) const LOGGED_REFUSAL_COUNT_MAX: usize = 64;
-/// The period in which a refusal is logged only once per address and reason.
+/// The period after which all logged refusals are forgotten, so that they can be logged again.
 pub(super) const LOGGED_REFUSAL_TIME: Duration = Duration::from_secs(600);

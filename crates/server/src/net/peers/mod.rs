@@ -42,7 +42,7 @@ use tracing::{Level, error, info, warn};
 trait PeerStream: AsyncRead + AsyncWrite + Send + Unpin {}
 impl<T: AsyncRead + AsyncWrite + Send + Unpin> PeerStream for T {}
 
-/// Interval at which the node's state is checked for changes to log.
+/// How often the node checks its state for changes to log, and refreshes its reported settings.
 const REPORT_PAUSE: Duration = Duration::from_millis(500);
 
 /// The state shared by all tasks that communicate with other nodes.
@@ -56,7 +56,8 @@ pub(crate) struct Peers {
     links: Links,
     /// Resolves each peer's address, indexed by slot.
     routes: Vec<Route>,
-    /// Rate-limits warnings about protocol violations, which a faulty peer would keep triggering.
+    /// Rate-limits warnings about protocol violations and failed incoming snapshots, which a faulty
+    /// peer would keep triggering.
     violation_warning: WarningLimit,
 }
 
@@ -130,7 +131,7 @@ async fn publish_settings(peers: Arc<Peers>, mut own: OwnSettings) {
     }
 }
 
-/// Logs the node's state whenever it changes.
+/// Polls the node's state, and logs it if it has changed.
 async fn report(peers: Arc<Peers>) {
     let mut step_downs = StepDowns::default();
     let mut cut_off = CutOffLog::default();

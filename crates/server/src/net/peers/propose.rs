@@ -2,7 +2,8 @@
 //!
 //! Every entry costs the leader a write and a read per follower, whatever its size. The leader
 //! therefore first gathers the requests that have already arrived, but never waits for more. A
-//! timer is only needed between distant nodes, where the engine spreads entries over a round trip.
+//! timer is only needed if commits are slow, as between distant nodes: the engine then spreads
+//! entries over the time that a commit takes.
 
 use super::limits::{GATHER_POLL_COUNT_MAX, GATHER_TIME_MAX};
 use crate::net::shared::Shared;

@@ -1,4 +1,5 @@
-//! Writes the state directory on a thread of its own, so that the engine never waits for the disk.
+//! Writes a non-durable single server's state directory on a thread of its own, so that the engine
+//! never waits for the disk.
 //!
 //! The thread is spawned at startup, because the OS may refuse to create one later, and that must
 //! not bring down a running server.
@@ -137,7 +138,7 @@ impl Disk {
     }
 }
 
-/// Waits for a write, and calls `report_delay` if it takes too long.
+/// Waits for a disk operation, and calls `report_delay` if it takes too long.
 pub(crate) async fn in_time<T>(
     mut written: Pin<&mut impl Future<Output = T>>,
     report_delay: impl FnOnce(),

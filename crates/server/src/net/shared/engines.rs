@@ -191,12 +191,12 @@ impl Engines {
         either!(self, engine => engine.counters())
     }
 
-    /// Whether a single server needs to write new lease and token limits to its state directory.
+    /// Whether a non-durable single server needs to persist new lease and token limits.
     pub(crate) fn wants_disk(&self) -> bool {
         self.wanted().is_some()
     }
 
-    /// The lease and token limits, if any, that a single server must write to its state directory.
+    /// The lease and token limits, if any, that a non-durable single server must persist.
     pub(crate) fn wanted(&self) -> Option<Persisted> {
         match self {
             Self::Cluster(_) => None,
@@ -219,8 +219,8 @@ impl Engines {
         }
     }
 
-    /// The longest lease, in seconds, that a single server still grants while writes to its state
-    /// directory are failing. `None` otherwise.
+    /// The longest lease, in seconds, that a non-durable single server still grants while writes to
+    /// its state directory are failing. `None` otherwise.
     pub(crate) fn lease_limit(&self) -> Option<u8> {
         match self {
             Self::Cluster(_) => None,

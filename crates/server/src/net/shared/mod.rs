@@ -59,9 +59,10 @@ pub(crate) struct Shared {
     pub(crate) overloads: Overloads,
     /// Notified when the engine needs new lease or token limits written to the state directory.
     pub(crate) disk: tokio::sync::Notify,
-    /// Woken when a cluster node has a job for its state directory.
+    /// Woken when a cluster node or durable server has a job for its state directory.
     disk_thread: OnceLock<Thread>,
-    /// Whether the state directory has too little space for the locks that are held.
+    /// Whether a non-durable single server's last attempt to reserve disk space for its locks
+    /// failed.
     pub(crate) is_disk_full: AtomicBool,
     /// Notified when there are frames for a peer, by slot.
     pub(crate) peers: [tokio::sync::Notify; SLOT_COUNT_MAX],
@@ -82,7 +83,7 @@ struct State {
     session_wakers: Vec<Option<Waker>>,
     /// When each connection last had input, by session index.
     heard_at: Vec<Instant>,
-    /// No deadline expires before this.
+    /// When the next check for expired deadlines is due.
     due_at: Instant,
     /// When expired deadlines were last handled.
     timeouts_handled_at: Instant,
@@ -225,7 +226,8 @@ impl Shared {
         read(state.engine.table(), state.engine.holders(), self.clock.now())
     }
 
-    /// Ends the grant that holds this key with this token. Returns its holder, if there is one.
+    /// Revokes the grant that holds this key with this token, and returns its holder, if any. On a
+    /// server with a log, this only takes effect once it is committed.
     pub(crate) fn free(&self, key: &[u8], token: Token) -> Option<ClientInfo> {
         self.change(|state, now| state.engine.free(key, token, now))
     }
@@ -393,8 +395,8 @@ impl Shared {
         state.engine.time_to_active(self.clock.now())
     }
 
-    /// The longest lease, in seconds, that a single server still grants while writes to its state
-    /// directory are failing. `None` otherwise.
+    /// The longest lease, in seconds, that a non-durable single server still grants while writes to
+    /// its state directory are failing. `None` otherwise.
     pub(crate) fn lease_limit(&self) -> Option<u8> {
         self.lock().engine.lease_limit()
     }
@@ -436,7 +438,7 @@ impl Shared {
         }
     }
 
-    /// Runs `change` under the mutex, then wakes the tasks that have work as a result.
+    /// Runs `change` under the mutex, then wakes the connections and cluster tasks that have work.
     fn change<T>(&self, change: impl FnOnce(&mut State, Instant) -> T) -> T {
         let mut wakers = WAKERS.take();
         let mut state = self.lock();

@@ -62,8 +62,8 @@ impl MostKeys {
     }
 }
 
-/// Finds and logs the holder with the most keys whenever a full table refuses acquires.
-/// Never returns.
+/// Periodically finds and logs the holder with the most keys while acquires are being refused at
+/// the key or memory limit. Never returns.
 pub(crate) async fn watch(shared: Arc<Shared>) {
     let mut refusal_count = 0;
     let mut valid_until = shared.now();

@@ -2,8 +2,8 @@
 //!
 //! Each connection carries one request line, such as `keys order-`. The answer has a line of JSON
 //! for each key or waiter, followed by `end` or an error message. An error never begins with a key,
-//! which could be mistaken for JSON. An empty line is a keep-alive while the server is working. An
-//! empty request returns the status.
+//! which could be mistaken for JSON. An empty line is a keep-alive while the server is working.
+//! `status` and an empty request are answered with just the status text.
 
 use super::changes;
 use super::operator::Operator;
@@ -182,7 +182,7 @@ fn milliseconds(time: Duration) -> u64 {
     time.as_millis() as u64
 }
 
-/// Ends a grant and waits until the key is free or has its next holder.
+/// Ends a grant, and waits up to [`ADMIN_RELEASE_TIME_MAX`] for that to take effect.
 async fn release(
     operator: &mut Operator<'_>,
     shared: &Shared,

@@ -234,8 +234,8 @@ impl Applications {
         None
     }
 
-    /// Returns the configuration to keep when the edit `refused` is rejected: the current
-    /// one, minus the tokens that the edit deleted. A mistake elsewhere must not keep a
+    /// Returns the configuration to keep when the edit `refused` is rejected by [`Self::takeover`]:
+    /// the current one, minus the tokens that the edit deleted. That rejection must not keep a
     /// revoked token valid.
     fn without_deleted_tokens(&self, refused: &Self) -> Self {
         let mut rest = self.clone();

@@ -10,7 +10,7 @@ use ticketing_engine::requests::logins::{Login, TokenId};
 /// that appears in both sources is restricted to its application's rights.
 #[derive(Clone)]
 pub(crate) struct ClientTokens {
-    /// The tokens that aren't restricted to an application's keys.
+    /// The tokens that may use every key, unless the rights file lists them too.
     unlimited: Arc<Current<TokenSet>>,
     /// Whether the `unlimited` tokens come from a file rather than from `TICKETING_TOKEN`.
     has_file: bool,
@@ -19,7 +19,8 @@ pub(crate) struct ClientTokens {
     ignores_proofs: bool,
 }
 
-/// An unrestricted token, from `TICKETING_TOKEN` or `TICKETING_TOKEN_FILE`.
+/// A token from `TICKETING_TOKEN` or `TICKETING_TOKEN_FILE`. It may use every key, unless the
+/// rights file lists it too.
 pub(super) struct Unlimited {
     /// Where the token is configured, such as `TICKETING_TOKEN_FILE:3`.
     pub(super) place: String,

@@ -56,7 +56,7 @@ const fn client_facing(name: &'static str, number: Number) -> Compared {
     Compared { name, number, is_client_facing: true }
 }
 
-/// A setting that has no part in the choice of a leader.
+/// A setting that is not compared when a leader looks for a successor.
 const fn internal(name: &'static str, number: Number) -> Compared {
     Compared { name, number, is_client_facing: false }
 }

@@ -121,8 +121,8 @@ impl Files {
         self.overlap.iter().flat_map(Overlap::warnings).for_each(|warning| warn!("{warning}"));
     }
 
-    /// Re-reads all files, and reloads the values whose files have changed. Logs the changes, and
-    /// warns about certificates that expire soon.
+    /// Re-reads the files, and reloads their values if they have changed or the operator has asked
+    /// for it. Logs what was reloaded, and warns about certificates that expire soon.
     pub(super) fn check(&mut self, occasion: Occasion, now_unix_seconds: u64) {
         for watched in &mut self.watched {
             if watched.check(occasion, now_unix_seconds) {
@@ -175,7 +175,8 @@ trait Watch: Send {
 
 struct Watched<T> {
     paths: Vec<PathBuf>,
-    /// A pipe, as in `--token-file <(command)`, gives its content only once.
+    /// Whether one of the paths is a special file, such as the pipe in `--token-file <(command)`. A
+    /// pipe gives its content only once, so the setting is then never reloaded.
     is_pipe: bool,
     follow: Follow,
     load: Box<Load<T>>,
@@ -193,7 +194,8 @@ struct Condition {
     setting: &'static str,
     facts: Facts,
     warnings: Vec<String>,
-    /// Why the files cannot be used. The previous value is still in force then.
+    /// Why the files cannot be used. The previous value then stays in force, though a rejected
+    /// rights file may still have revoked tokens.
     fault: Option<String>,
     /// How many of the certificate's expiry notices were already due at the last check.
     notice_count: usize,
