@@ -23,7 +23,7 @@ pub enum ReleaseOutcome {
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub enum Event<'a> {
-    /// An acquire failed or was cancelled.
+    /// An acquire failed or was cancelled. Calls with invalid keys or options are not reported.
     AcquireFailed {
         /// The keys of the call.
         keys: Vec<&'a str>,

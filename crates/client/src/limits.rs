@@ -45,9 +45,9 @@ pub(crate) const BACKOFF_MIN: Duration = Duration::from_millis(100);
 pub(crate) const BACKOFF_MAX: Duration = Duration::from_millis(3_200);
 /// A session at least this long resets the back-off.
 pub(crate) const GOOD_SESSION: Duration = Duration::from_secs(1);
-/// First pause between two attempts of one call.
+/// Initial back-off before a call retries a failed attempt.
 pub(crate) const PAUSE_MIN: Duration = Duration::from_millis(10);
-/// Longest pause between two attempts of one call.
+/// Maximum back-off before a call retries a failed attempt, except in background retries.
 pub(crate) const PAUSE_MAX: Duration = Duration::from_millis(100);
 
 /// How long an acquire with a wait of 0 keeps looking for a server that accepts it.
@@ -55,7 +55,7 @@ pub(crate) const SEARCH_WINDOW: Duration = Duration::from_secs(5);
 /// How long to wait for an acquire's answer after its wait has run out at the server. Also the
 /// timeout for the answer to a probe.
 pub(crate) const ANSWER_GRACE: Duration = Duration::from_secs(5);
-/// How often a long wait checks whether the servers are refusing the client token.
+/// How often a long wait checks for a refused client token or an outage.
 pub(crate) const TOKEN_CHECK_PERIOD: Duration = Duration::from_secs(5);
 /// If a server hasn't refused an acquire within this time, we assume that it has queued it.
 pub(crate) const TAKEN_AFTER: Duration = Duration::from_secs(2);
@@ -64,21 +64,23 @@ pub(crate) const TAKEN_AFTER: Duration = Duration::from_secs(2);
 pub(crate) const WARNING_DELAY: Duration = Duration::from_secs(10);
 /// Minimum time between a broker's log warnings about long waits that no server has queued.
 pub(crate) const WARNING_PERIOD: Duration = Duration::from_secs(60);
-/// Interval between the probes (no-op requests) that a connection sends while an acquire is
+/// Interval between the probes (no-op requests) that a quiet connection sends while an acquire is
 /// waiting. Also the delay before a connection first checks on an unanswered request.
 pub(crate) const PROBE_PERIOD: Duration = Duration::from_secs(1);
-/// Minimum time between two scans for overdue requests.
+/// Minimum delay when one scan for overdue requests schedules the next. A new request or reply can
+/// bring the next scan forward.
 pub(crate) const SWEEP_PERIOD: Duration = Duration::from_millis(100);
 /// Timeout across all attempts of a release, of a long hold's first renewal, or of a withdrawal
 /// that no caller is waiting for. Releases and withdrawals are then retried in the background.
 pub(crate) const RELEASE_WINDOW: Duration = Duration::from_secs(5);
-/// Time to wait for an answer before the release is sent again.
+/// Time to wait for an answer before a release, renewal or withdrawal is sent again.
 pub(crate) const RELEASE_ATTEMPT: Duration = Duration::from_secs(2);
 /// Maximum number of timed-out attempts that a release keeps, in case their answers arrive late.
 pub(crate) const SILENT_ATTEMPT_COUNT_MAX: usize = 8;
 /// How long an unconfirmed release or withdrawal is retried, counted from when it began.
 pub(crate) const BACKGROUND_RETRY_WINDOW: Duration = Duration::from_secs(600);
-/// Pause between background retries of a release or withdrawal.
+/// Pause before the background retries of a release or withdrawal begin, and after one of them is
+/// refused or lost.
 pub(crate) const BACKGROUND_RETRY_PAUSE: Duration = Duration::from_secs(1);
 /// Maximum number of releases and withdrawals that a broker retries in the background.
 pub(crate) const BACKGROUND_RETRY_COUNT_MAX: usize = 16_384;
@@ -98,7 +100,7 @@ pub(crate) const SUSPENSION_PERIOD: Duration = Duration::from_secs(1);
 pub(crate) const PACE_STEP: Duration = Duration::from_millis(10);
 /// The granularity to which Tokio rounds timers up.
 pub(crate) const TIMER_RESOLUTION: Duration = Duration::from_millis(1);
-/// Timeout for shutting down a connection.
+/// Timeout for shutting down a connection, and for each read and write of `ReleaseAtExit`.
 pub(crate) const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(1);
 /// Time that `close` waits for releases and withdrawals.
 pub(crate) const CLOSE_WINDOW: Duration = Duration::from_secs(5);
@@ -114,7 +116,8 @@ pub(crate) const OUTPUT_SIZE_BYTES_MAX: usize = 64 * 1024;
 pub(crate) const INPUT_SIZE_BYTES: usize = 16 * 1024;
 /// Maximum number of commands that a session takes from its channel in one batch.
 pub(crate) const TAKE_COUNT_MAX: usize = 256;
-/// Maximum number of unanswered requests per connection. Further requests stay queued.
+/// Once a connection has this many unanswered requests, further ones stay queued. Probes are still
+/// sent.
 pub(crate) const UNANSWERED_COUNT_MAX: usize = 65_536;
 /// Number of connections that a broker opens to a single (non-clustered) server.
 pub(crate) const SINGLE_CONNECTION_COUNT: usize = 2;
@@ -126,7 +129,7 @@ const _: () = {
     assert!(OUTPUT_SIZE_BYTES_MAX > REQUEST_SIZE_BYTES_MAX);
     // An acquire counts twice, because a queue position hint may be sent with it.
     assert!(UNANSWERED_COUNT_MAX > 2 * PENDING_COUNT_MAX + BACKGROUND_RETRY_COUNT_MAX);
-    // A release only starts its retry timer once the session has woken it, so that wake-up must
-    // come before the retry is due.
+    // A release has no retry timer at first. It starts one when the session reports that the answer
+    // is late, which takes up to `PROBE_PERIOD + SWEEP_PERIOD`. The retry must be due after that.
     assert!(RELEASE_ATTEMPT.as_millis() > PROBE_PERIOD.as_millis() + SWEEP_PERIOD.as_millis());
 };

@@ -9,7 +9,7 @@ pub(crate) struct Span {
     begin: Moment,
     length: Duration,
     /// The furthest that the monotonic clock has been seen to fall behind the wall clock since
-    /// `begin`.
+    /// `begin`. Stays 0 until that exceeds `SUSPENSION_MIN`.
     missed_nanoseconds: AtomicU64,
 }
 

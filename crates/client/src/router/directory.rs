@@ -35,7 +35,7 @@ struct Entry {
 pub(crate) struct Directory {
     /// One entry per connection, in the order of their indices.
     entries: Vec<Entry>,
-    /// For each cluster slot, the index of the connection that last claimed it.
+    /// For each cluster slot, the index of the connection that last claimed it successfully.
     owners: Vec<Option<usize>>,
     /// The index of the connection that failed most recently.
     failed_last: Option<usize>,

@@ -46,8 +46,8 @@ pub trait Files: Sized {
     /// either completely or not at all.
     fn write(&mut self, file: FileId, offset: u64, bytes: &[u8]) -> io::Result<()>;
 
-    /// Extends the file to at least `size_bytes` and allocates its disk space, creating the file if
-    /// necessary.
+    /// Extends the file to at least `size_bytes`, creating it if necessary. Also allocates its disk
+    /// space, where the system supports that.
     fn reserve(&mut self, file: FileId, size_bytes: u64) -> io::Result<()>;
 
     /// Shortens the file to `size_bytes`.

@@ -75,7 +75,8 @@ pub(crate) struct Journal {
     directory_checked_at: Instant,
     is_closing: bool,
     disk: Disk,
-    /// Since when the node has been waiting for a disk job to succeed, including any retries.
+    /// Since when the node has been waiting for a disk job to succeed, including any retries. A
+    /// failed snapshot piece ends the wait if the log can continue without that snapshot.
     unanswered_since: Option<Instant>,
     error: Option<String>,
     recent_syncs: SyncTimes,
@@ -197,7 +198,7 @@ impl Journal {
         self.error.as_deref().or(self.is_overdue(now).then_some("the disk does not answer"))
     }
 
-    /// Whether a disk job has been hanging or failing for at least `DISK_TIME_MAX`.
+    /// Whether the node has been waiting for its disk for at least `DISK_TIME_MAX`.
     pub(crate) fn is_overdue(&self, now: Instant) -> bool {
         self.delay(now) >= DISK_TIME_MAX
     }
@@ -338,7 +339,7 @@ impl Journal {
         Record { write, time: self.running_time(now), token_last, restart_count, version }
     }
 
-    /// Handles the result of a job. Returns whether the Raft log's latest write is now durable.
+    /// Handles the result of a job. Returns whether the job has made a Raft log write durable.
     pub(crate) fn finish(
         &mut self,
         job: Job,

@@ -10,8 +10,8 @@ use std::io;
 /// A log file is zero-filled ahead of its records in steps of this size. Later syncs are then
 /// faster, because they change no file system metadata.
 const FILL_SIZE_BYTES: u64 = 256 * 1024;
-/// When a log file must grow to fit a record, it gets 1/`GROWTH_DIVISOR` extra, because growing
-/// takes three syncs.
+/// When a log file must grow to fit a record, it gets up to 1/`GROWTH_DIVISOR` extra, because
+/// growing takes three syncs.
 const GROWTH_DIVISOR: u64 = 8;
 /// The largest write buffer that is kept for reuse. A larger one is freed after the write.
 const KEPT_BUFFER_SIZE_BYTES: usize = 1024 * 1024;

@@ -8,8 +8,8 @@ use std::io;
 #[derive(Debug)]
 pub(super) struct LogSpace {
     marker: Marker,
-    /// Whether the marker has been written to the directory. Until then, updates to it are only
-    /// made in memory.
+    /// Whether this process has written the marker to the directory. Until then, updates to it are
+    /// only made in memory.
     is_marker_written: bool,
 }
 

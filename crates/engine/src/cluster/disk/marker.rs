@@ -21,8 +21,8 @@ pub(super) type LogId = [u8; blake3::KEY_LEN];
 pub(crate) struct Marker {
     pub(super) slot: u8,
     /// A value that fencing tokens had reached, or 0 if none is known. The log may contain higher
-    /// tokens. For a current or retired member, this also covers a single server's files in the
-    /// same directory. For an operator's permit, it is raised to the clock.
+    /// tokens. For a current or retired member, it is raised to cover the tokens of a single server
+    /// that used the same directory. For an operator's permit, it is raised to the clock.
     pub(super) token_floor: u64,
     pub(super) state: MarkerState,
     /// The minimum size of each of a member's log files, indexed by `Side`. The value is raised
@@ -43,8 +43,8 @@ pub(crate) enum MarkerState {
     /// The node has promised to take part in a bootstrap round, and has not become a member since.
     /// It keeps any permit, so that an interrupted round can be repeated.
     Promised { round: u64, epoch_start: EpochStart, permit_until_milliseconds: Option<u64> },
-    /// The node has no log, because it gave up its membership or is still joining. After a restart,
-    /// it joins as a new member.
+    /// The directory has no valid log: the node gave up its membership, is still joining, or found
+    /// its files moved or truncated. After a restart, it joins as a new member.
     Retired,
 }
 

@@ -10,7 +10,7 @@
 //! [`Store`] carries it out, outside the node's lock, on whatever [`Files`] it is given.
 //!
 //! **Invariant:** A write begins only after the previous write's sync has returned. So only the
-//! last record can be torn, and an invalid record before a valid one means damage.
+//! last record can be torn, and an invalid record means damage if a newer one is valid.
 //!
 //! **Invariant:** A log is valid only while the marker contains its id.
 //!

@@ -128,8 +128,8 @@ struct LifeFile {
     token_floor: u64,
 }
 
-/// Reads the token floor from a legacy `life-*` file. `None` if the file is missing, is damaged or
-/// belongs to another slot.
+/// Reads the token floor from a legacy `life-*` file. `None` if the file is missing or damaged, has
+/// no floor, or belongs to another slot.
 pub(super) fn life_file_floor(files: &mut impl Files, slot: u8) -> io::Result<Option<u64>> {
     let mut sector = [0; SECTOR_SIZE_BYTES];
     if files.size(FileId::Life)? < Some(SECTOR_SIZE_BYTES as u64) {

@@ -26,8 +26,8 @@ pub fn permit(files: &mut impl Files, slot: u8, unix_milliseconds: u64) -> Resul
     Ok(token_floor)
 }
 
-/// The highest fencing token that can still be read from the files, even if they are damaged. 0 if
-/// there is none.
+/// The marker's token floor, or the token in the newest valid log record if that is higher. This
+/// works on a damaged log too, but returns 0 without a valid marker.
 ///
 /// # Errors
 /// If the directory cannot be read, or a newer version has written it.

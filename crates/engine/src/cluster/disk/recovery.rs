@@ -120,7 +120,7 @@ impl Recovery<'_> {
             last = next;
         }
 
-        // Only report damage if a valid record follows. An invalid last record looks the same as a
+        // Only report damage if a newer record is valid. An invalid last record looks the same as a
         // torn write, and one power cut can tear the last record on every node.
         if reader.newest_from(files, last.sequence.saturating_add(1))?.is_some() {
             return Err(Failure::Damage("a record in the middle of its log is damaged"));

@@ -66,7 +66,7 @@ impl Directory {
         self.marker_at_cut = self.content(FileId::Marker).map(Vec::from);
     }
 
-    /// Whether a log file has been truncated since the marker last changed.
+    /// Whether `cut_log` has truncated a log file since the marker last changed.
     pub(crate) fn is_cut(&self) -> bool {
         self.marker_at_cut.as_deref().is_some_and(|at| self.content(FileId::Marker) == Some(at))
     }

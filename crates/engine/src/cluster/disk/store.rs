@@ -9,8 +9,8 @@ use super::record::{BLOCK_SIZE_BYTES, Base, Record, Snapshot};
 use crate::limits::{LOG_FILE_SIZE_BYTES, LOG_SIZE_PER_STORED_SNAPSHOT, SNAPSHOT_PIECE_SIZE_BYTES};
 use std::io;
 
-/// A file may be at most this many times as large as the space normally reserved for it. Only a log
-/// file's first record may exceed that limit.
+/// A log file only grows beyond this multiple of its normally reserved space to fit its first
+/// record. A larger log or snapshot file is truncated when the store next switches to it.
 const SIZE_PER_SPACE_MAX: u64 = 2;
 
 /// The sizes that control when and how snapshots are written. Tests use small values.
@@ -38,8 +38,8 @@ impl Sizes {
         self.log_due_bytes(snapshot_bytes) / 4 * 5
     }
 
-    /// The log size at which a due snapshot stops waiting for a snapshot transfer to a peer. Half
-    /// of the log file's extra space has been used by then.
+    /// The log size at which a snapshot must start even if another is still being sent to a peer.
+    /// It is halfway between the size at which a snapshot is due and the file's reserved size.
     fn log_overdue_bytes(self, snapshot_bytes: u64) -> u64 {
         self.log_due_bytes(snapshot_bytes) / 8 * 9
     }

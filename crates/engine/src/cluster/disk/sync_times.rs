@@ -30,7 +30,8 @@ impl SyncTimes {
         }
     }
 
-    /// A cautious estimate for the next sync: the second longest of the recent durations.
+    /// A cautious estimate for the next sync: the second longest of the recent durations, or the
+    /// only one. Zero before the first sync.
     pub(crate) fn expected(&self) -> Duration {
         let mut times = self.0.map(|sync| sync.map(|(time, _)| time));
         times.sort_unstable();

@@ -64,7 +64,8 @@ impl Capacity {
         self.own_bytes.saturating_sub(reserve).saturating_sub(snapshot)
     }
 
-    /// Whether every node has memory for the request.
+    /// Whether the request fits into the free memory of this node and of each peer that has
+    /// reported it. Memory isn't checked while the table stays within `KEY_COUNT_ALWAYS`.
     #[inline]
     pub(crate) fn fits_everywhere(
         &self,

@@ -43,7 +43,8 @@ impl CatchUp {
         !orphans.contains(self.orphan())
     }
 
-    /// Call this when the round is over. Returns `None` if the node has caught up.
+    /// Call this when the round is over. Returns `None` if the node counts as caught up, because
+    /// this round was quick or was the last one allowed.
     pub(crate) fn next_round(self, now: Instant) -> Option<Self> {
         let was_slow = self.began.until(now) > LAST_ROUND_TIME_MAX;
         let next = Self { round: self.round + 1, began: now, ..self };

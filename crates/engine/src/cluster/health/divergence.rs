@@ -47,7 +47,8 @@ impl Checksums {
         })
     }
 
-    /// The members whose state differs from the node's, at the latest index that both have reached.
+    /// The members whose state differs from the node's, at the latest index for which both
+    /// checksums are known.
     pub(crate) fn differing(&self, node: NodeId) -> impl Iterator<Item = NodeId> {
         self.0.keys().copied().filter(move |other| {
             let latest = self.0[other].iter().rev();

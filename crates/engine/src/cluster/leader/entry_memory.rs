@@ -9,7 +9,7 @@ const BLOCK_SIZE_BYTES: usize = 512 * 1024;
 /// Entries below this size always fit in their block, while larger ones may overflow it. This
 /// bounds the space wasted at the end of a block.
 pub(super) const LARGE_SIZE_BYTES: usize = 60 * 1024;
-/// The free space needed to append one more operation. The largest operation takes 2 KiB.
+/// The free space needed to append one more operation. The largest operation takes about 2 KiB.
 const ROOM_SIZE_BYTES_MIN: usize = 4 * 1024;
 /// If less than this is left of a block, the next entry starts in a new block.
 const REST_SIZE_BYTES_MIN: usize = LARGE_SIZE_BYTES + ROOM_SIZE_BYTES_MIN;
@@ -63,7 +63,7 @@ impl EntryMemory {
         cut
     }
 
-    /// Frees the blocks that are no longer needed.
+    /// Frees the blocks that are no longer in use, except for a few spares.
     pub(super) fn trim(&mut self) {
         while self.full.get_mut(SPARE_BLOCK_COUNT).is_some_and(is_unused) {
             self.full.remove(SPARE_BLOCK_COUNT);
