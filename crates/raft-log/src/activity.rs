@@ -31,12 +31,12 @@ impl PeerActivity {
         self.last_heard.get(&peer).copied()
     }
 
-    /// Whether the peer sent a message within [`HEARD_TICKS_MAX`].
+    /// Whether the peer sent a message within [`HEARD_TICKS_MAX`] and hasn't disconnected since.
     pub(crate) fn is_heard(&self, peer: NodeId) -> bool {
         self.last_heard(peer).is_some_and(|at| self.tick_count - at < HEARD_TICKS_MAX)
     }
 
-    /// Whether the peer sent a message within [`PROMPT_TICKS_MAX`].
+    /// Whether the peer sent a message within [`PROMPT_TICKS_MAX`] and hasn't disconnected since.
     pub(crate) fn is_prompt(&self, peer: NodeId) -> bool {
         self.last_heard(peer).is_some_and(|at| self.tick_count - at < PROMPT_TICKS_MAX)
     }

@@ -35,7 +35,7 @@ pub(crate) struct Position {
     pub(crate) term: u64,
     pub(crate) vote: u64,
     pub(crate) commit: u64,
-    /// The size of all entries that were ever appended.
+    /// The total size of the entries appended since the node was created or resumed.
     pub(crate) appended_size_bytes: u64,
 }
 

@@ -11,7 +11,7 @@ use crate::storage::Log;
 use raft::{INVALID_ID, RawNode, StateRole};
 use std::time::Duration;
 
-/// A series of elections that a node starts until there is a leader.
+/// A series of elections in quick succession, until there is a leader or the tries run out.
 #[derive(Debug)]
 struct Campaign {
     ticks_left: usize,
@@ -24,7 +24,7 @@ pub(crate) struct Elections {
     random: Random,
     timeout_ticks: usize,
     campaign: Option<Campaign>,
-    /// The round-trip time to the farthest peer.
+    /// The round-trip time to the farthest peer, capped at [`ROUND_TRIP_TICKS_MAX`].
     round_trip_ticks: usize,
     /// Elapsed time that hasn't yet been passed to raft-rs as a tick. One real tick adds
     /// [`ELECTION_TICKS_MIN`] units.
@@ -183,8 +183,9 @@ impl Elections {
     }
 }
 
-/// Whether the node is a candidate that no voter has rejected. A majority agreed in the pre-vote,
-/// so the voters only have to persist their votes, and a new election would make them start again.
+/// Whether the node is a candidate that no voter has rejected. Usually a majority has agreed in the
+/// pre-vote, so the voters only have to persist their votes, and a new election would make them
+/// start again.
 fn awaits_votes(node: &RawNode<Log>) -> bool {
     let (_, refused_count, _) = node.raft.prs().tally_votes();
     node.raft.state == StateRole::Candidate && refused_count == 0

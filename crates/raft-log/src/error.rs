@@ -17,7 +17,7 @@ pub enum StepFault {
     /// The sender is no longer a member, usually because a newer process has taken over its slot.
     /// The sender should be told, so that it exits.
     SenderRemoved,
-    /// A reply from a node that is not a member. Usually one that was removed in the meantime.
+    /// The message is a reply from a sender that, as far as this node knows, was never a member.
     SenderUnknown,
     /// The snapshot is invalid.
     Snapshot,
@@ -89,7 +89,8 @@ pub enum MembershipFault {
     NotLearner,
     /// The node to replace is not the voter in the learner's slot.
     NotVoter,
-    /// An earlier change has not been applied.
+    /// An earlier change hasn't been applied, or a new leader has yet to apply the entries that it
+    /// inherited.
     Pending,
     /// The change would remove the leader.
     RemovesLeader,

@@ -7,16 +7,17 @@ pub const SLOT_COUNT_MAX: usize = 5;
 
 /// The interval at which the caller must call [`crate::RaftLog::tick`].
 pub const TICK_MILLISECONDS: u64 = 10;
-/// Interval between a leader's heartbeats.
+/// Interval between a leader's heartbeats, before scaling for the round-trip time.
 pub const HEARTBEAT_TICKS: usize = 5;
-/// Shortest election timeout. A leader that does not hear from a majority for this long steps down.
-/// It is ten heartbeats long, so that a leader that is scheduled late stays the leader.
+/// The base election timeout, before scaling for the round-trip time. A leader checks at this
+/// interval that it has heard from a majority, and steps down if not. The timeout is ten heartbeats
+/// long, so that a leader that is scheduled late stays the leader.
 pub const ELECTION_TICKS_MIN: usize = 50;
-/// Election timeouts are less than this. A wider range would make split votes rarer, but would
-/// lengthen the time without a leader.
+/// Election timeouts are less than this, before scaling for the round-trip time. A wider range
+/// would make split votes rarer, but would lengthen the time without a leader.
 pub const ELECTION_TICKS_MAX: usize = 70;
 const _: () = assert!(HEARTBEAT_TICKS * 4 < ELECTION_TICKS_MIN);
-/// Added to the shortest election timeout. Nodes refuse to vote for [`ELECTION_TICKS_MIN`] after
+/// Added to the base election timeout. Nodes refuse to vote for [`ELECTION_TICKS_MIN`] after
 /// hearing from the leader, and their clocks may run more slowly than the candidate's.
 pub const ELECTION_MARGIN_TICKS: usize = 4;
 
@@ -33,19 +34,19 @@ pub const CAMPAIGN_STEP_TICKS: usize = 4;
 /// Before retrying an election, a node waits a random time between half of this and all of it, plus
 /// two round trips and its delay from [`CAMPAIGN_STEP_TICKS`].
 pub const CAMPAIGN_PAUSE_TICKS: usize = 12;
-/// How many elections a node starts in quick succession before it falls back to the normal election
-/// timeout.
+/// How many elections in a row a node starts without waiting for its election timeout.
 pub const CAMPAIGN_COUNT_MAX: usize = 6;
 
-/// A peer is active if it sent a message within this time.
+/// A peer no longer counts as active once it has been silent for this long.
 pub const HEARD_TICKS_MAX: u64 = 100;
 const _: () = assert!(HEARD_TICKS_MAX > ELECTION_TICKS_MAX as u64);
-/// A peer that has been silent for this long is a worse target for a leadership transfer, whatever
-/// its rank. This keeps a timed-out transfer from being retried with the same frozen node.
+/// A peer that has been silent for this long is a worse target for a leadership transfer than a
+/// responsive peer with an equally long log, whatever their ranks. This keeps a timed-out transfer
+/// from being retried with the same frozen node.
 pub const PROMPT_TICKS_MAX: u64 = 4 * HEARTBEAT_TICKS as u64;
 
-/// A leader transfers leadership if its disk finishes no write for this long while a follower is
-/// ahead of it.
+/// A leader tries to transfer leadership if its disk finishes no write for this long while a
+/// follower is ahead of it.
 pub const DISK_LAG_TICKS_MAX: u32 = 50;
 /// A node whose disk has not answered for this long starts no election.
 pub const DISK_STALL_TIME: Duration = Duration::from_millis(500);
@@ -68,20 +69,21 @@ pub const APPENDS_IN_FLIGHT_MAX: usize = 8;
 pub const UNCOMMITTED_SIZE_BYTES_MAX: u64 = 16 << 20;
 const _: () = assert!(UNCOMMITTED_SIZE_BYTES_MAX >= 2 * ENTRY_SIZE_BYTES_MAX as u64);
 
-/// Memory that an entry takes in addition to its payload.
+/// Estimated memory that an entry takes in addition to its payload.
 pub const ENTRY_OVERHEAD_SIZE_BYTES: usize = 128;
 /// The log is never compacted while it is within this size, so that peers that are slightly behind
 /// need no snapshot.
 pub const LOG_KEPT_SIZE_BYTES: usize = 2 << 20;
-/// Applied entries that a peer still needs are kept up to this size. A peer that is further behind
-/// gets a snapshot.
+/// The log's normal size limit. Beyond it, applied entries are dropped even if a peer still needs
+/// them, and that peer gets a snapshot instead.
 pub const LOG_SIZE_BYTES_MAX: usize = 16 << 20;
 /// While a peer is catching up from a snapshot, the log may grow by this multiple of the snapshot's
 /// size. The log must keep all later entries until the peer has installed the snapshot, or the peer
 /// would need another one. We assume that entries are appended at most this many times as fast as a
 /// peer can receive and install a snapshot.
 pub const LOG_SIZE_PER_SNAPSHOT_SIZE: usize = 2;
-/// The limit on the log's size while a snapshot is being made for a peer.
+/// The limit on the log's size while a snapshot is being made for a peer. It also caps the growth
+/// that [`LOG_SIZE_PER_SNAPSHOT_SIZE`] allows.
 pub const LOG_FOR_SNAPSHOT_SIZE_BYTES_MAX: usize = 512 << 20;
 const _: () = assert!(LOG_FOR_SNAPSHOT_SIZE_BYTES_MAX > LOG_SIZE_BYTES_MAX);
 /// The maximum number of entries that one compaction drops, so that it doesn't delay other work.

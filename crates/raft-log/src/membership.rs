@@ -71,7 +71,7 @@ impl Membership {
         !self.outgoing.is_empty()
     }
 
-    /// Whether the node is a voter or a learner.
+    /// Whether the node is a voter, an outgoing voter or a learner.
     pub fn contains(&self, id: NodeId) -> bool {
         [&self.voters, &self.outgoing, &self.learners].iter().any(|list| list.contains(&id))
     }
@@ -96,7 +96,8 @@ impl Membership {
         self.was_given_out(id) && !self.contains(id)
     }
 
-    /// Returns the id for the next process in a slot. `None` if no generation is left.
+    /// Returns the id for the next process in a slot. `None` if the slot is out of range or has no
+    /// generation left.
     pub fn next_id(&self, slot: u8) -> Option<NodeId> {
         let used = self.generations.get(usize::from(slot))?;
         NodeId::new(used.checked_add(1)?, slot)

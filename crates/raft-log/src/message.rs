@@ -11,7 +11,8 @@ pub struct Message {
     pub from: NodeId,
     /// The receiver.
     pub to: NodeId,
-    /// The sender's term, or in a pre-vote the term that it would campaign for.
+    /// The sender's term. A message that requests or grants a pre-vote instead carries the term
+    /// that the candidate would campaign for.
     pub term: u64,
     /// The content.
     pub body: Body,
@@ -75,9 +76,9 @@ pub enum Body {
     VoteReply {
         kind: VoteKind,
         granted: bool,
-        /// The voter's commit index, if the vote was refused.
+        /// The voter's commit index, or 0 if it isn't reported. Only refusals report it.
         commit: u64,
-        /// The term of the entry at the commit index, if the vote was refused.
+        /// The term of the entry at `commit`, or 0 if `commit` is 0.
         commit_term: u64,
     },
 }
@@ -85,11 +86,11 @@ pub enum Body {
 /// Kinds of votes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum VoteKind {
-    /// A pre-vote. It changes no state.
+    /// A pre-vote. Granting one changes neither the voter's term nor its vote.
     Pre,
     /// An ordinary vote, which follows a successful pre-vote.
     Real,
-    /// A vote during a leadership transfer. Voters grant it even if they still hear from the
+    /// A vote during a leadership transfer. Voters may grant it even if they still hear from the
     /// leader. The reply has the kind [`VoteKind::Real`].
     Transfer,
 }

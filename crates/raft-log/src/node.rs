@@ -95,12 +95,12 @@ pub enum SnapshotOutcome {
 pub struct MemberStatus {
     /// The member's node id.
     pub id: NodeId,
-    /// Whether the member is a voter.
+    /// Whether the member is a voter. During a replacement, only the new voters count.
     pub is_voter: bool,
     /// The last index that the member is known to have. Set if this node leads.
     pub matched: Option<u64>,
-    /// Whether the member has sent a message within [`crate::limits::HEARD_TICKS_MAX`]. `None`
-    /// unless this node is the leader.
+    /// Whether the member is this node or an active peer (see [`crate::limits::HEARD_TICKS_MAX`]).
+    /// `None` unless this node is the leader.
     pub is_heard: Option<bool>,
 }
 
@@ -184,8 +184,8 @@ impl<M: StateMachine> RaftLog<M> {
             max_inflight_msgs: APPENDS_IN_FLIGHT_MAX,
             check_quorum: true,
             pre_vote: true,
-            // Followers learn the commit index from the next append or heartbeat instead, which
-            // halves the number of messages.
+            // Don't broadcast each new commit index, which would double the number of messages.
+            // Followers learn it from the next append or heartbeat.
             skip_bcast_commit: true,
             max_uncommitted_size: UNCOMMITTED_SIZE_BYTES_MAX,
             ..raft::Config::default()
@@ -228,7 +228,7 @@ impl<M: StateMachine> RaftLog<M> {
 
         self.promote_learner();
         if self.membership.is_joint() && !self.membership.is_voter(self.id) {
-            // This leader is being replaced. One of the new voters has to complete the replacement.
+            // A leader that is being replaced must let a new voter complete the replacement.
             self.transfer();
         }
         if self.disk_lags() && !self.is_handing_over() {
@@ -295,7 +295,7 @@ impl<M: StateMachine> RaftLog<M> {
     }
 
     /// Proposes an entry. If it is committed while this node leads, it is applied with the returned
-    /// id.
+    /// id. An empty entry never reaches the state machine.
     ///
     /// # Errors
     /// Returns why nothing was proposed.
@@ -510,7 +510,8 @@ impl<M: StateMachine> RaftLog<M> {
         self.applied
     }
 
-    /// Returns the number of this node's proposals that have not been applied.
+    /// Returns the number of this node's proposals that have not been applied. They are forgotten
+    /// when it loses leadership.
     pub fn open_proposal_count(&self) -> usize {
         self.proposals.count()
     }

@@ -84,7 +84,7 @@ impl Replay {
     /// the write's entries.
     ///
     /// # Errors
-    /// Returns [`SavedFault`] if the write is inconsistent with the earlier writes.
+    /// Returns [`SavedFault`] if the write's entries or commit index don't fit the log so far.
     pub fn add(&mut self, write: Write, time: u64) -> Result<(), SavedFault> {
         if let Some(first) = write.entries.first() {
             if first.index <= self.commit || first.index - 1 > self.last_index() {

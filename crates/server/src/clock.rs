@@ -30,7 +30,7 @@ pub fn boot_time() -> Duration {
     use rustix::time::{ClockId, clock_gettime};
     #[cfg(target_os = "linux")]
     let time = clock_gettime(ClockId::Boottime);
-    // On other systems, the monotonic clock includes time spent suspended.
+    // On macOS, the monotonic clock includes time spent suspended.
     #[cfg(not(target_os = "linux"))]
     let time = clock_gettime(ClockId::Monotonic);
     Duration::new(time.tv_sec as u64, time.tv_nsec as u32)

@@ -45,8 +45,8 @@ impl Loader {
         self.size_bytes = size_bytes;
     }
 
-    /// Sets how much more memory the table may allocate. Call this before each [`Self::push`]: a
-    /// limit that is set before the header has been read only applies to the initial hash buckets.
+    /// Sets how much more memory the table may allocate. Call this before each [`Self::push`].
+    /// Records that arrive in the same piece as the end of the header aren't subject to the limit.
     pub fn set_memory_left(&mut self, bytes: usize) {
         self.memory_left = bytes;
         if let Some(restoration) = &mut self.restoration {

@@ -24,7 +24,7 @@ use crate::time::Instant;
 use budget::Budget;
 use history::{Change, History};
 
-/// Number of slots examined in one shrinking step. This bounds how long a step delays requests.
+/// Roughly how many slots one shrinking step examines. Steps are small because they delay requests.
 const SLOT_COUNT_PER_STEP: usize = 2_048;
 
 /// The complete lock state: holders, FIFO queues and local deadlines.
@@ -39,7 +39,7 @@ pub struct LockTable {
     /// The arrival number of the most recently queued request.
     arrival_last: u64,
     history: History,
-    /// The latest time passed in. It never goes back.
+    /// The latest time passed in. Only [`LockTable::change_clock`] can move it back.
     clock: Instant,
     store: Store,
     budget: Budget,
@@ -276,7 +276,8 @@ impl LockTable {
     /// Tries to reserve capacity for requests with `key_count` keys in total, and returns whether
     /// they fit. Allocates at most `bytes_left`, and subtracts the allocation from it.
     ///
-    /// The reservation covers requests of any kind, and they don't have to follow immediately.
+    /// The reservation covers requests of any kind. They don't have to follow immediately, but
+    /// shrinking and [`LockTable::give_back_room`] cancel the reservation.
     #[inline]
     pub fn reserve(&mut self, key_count: usize, bytes_left: &mut usize) -> bool {
         self.budget.reserve(&mut self.store, key_count, bytes_left)
@@ -293,9 +294,10 @@ impl LockTable {
         self.budget.give_back_room(&mut self.store);
     }
 
-    /// Performs one shrinking step if needed. Shrinking starts once half of the table's memory has
-    /// been unused for a few seconds. That delay is skipped if the table is larger than
-    /// `bytes_left`, the memory that is still available. No step is taken during a snapshot.
+    /// Performs one shrinking step if needed. Shrinking starts once half of the table's memory, and
+    /// at least 1 MiB, has been unused for a few seconds. That delay is skipped if the table is
+    /// larger than `bytes_left`, the memory that is still available. No step is taken during a
+    /// snapshot.
     ///
     /// Returns whether it took a step. If so, call it again soon. A step may move entries, which
     /// affects scans with [`LockTable::visit_keys`] and [`LockTable::visit_sessions`].
@@ -305,7 +307,7 @@ impl LockTable {
     }
 
     /// Performs one shrinking step of about `slot_count` slots, even if the table isn't sparse.
-    /// Returns whether more steps follow.
+    /// Returns whether more steps follow. During a snapshot, it takes no step and returns `false`.
     pub fn shrink_by(&mut self, slot_count: usize) -> bool {
         self.budget.begin_shrinking();
         self.shrink_step(slot_count) && self.budget.is_shrinking()

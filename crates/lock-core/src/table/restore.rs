@@ -77,8 +77,8 @@ impl Restoration {
         Self { table, header }
     }
 
-    /// Allocates the hash buckets for all records. The header's counts are untrusted, so they are
-    /// capped at the number of records that could fit into the input.
+    /// Allocates hash buckets for the records in advance, if memory allows. The header's counts are
+    /// untrusted, so they are capped at the number of records that could fit into the input.
     pub(super) fn presize(&mut self, input_size_bytes: usize, bytes_left: usize) {
         let count_max = input_size_bytes / RECORD_SIZE_BYTES_MIN;
         let Header { grant_count, waiter_count, .. } = self.header;

@@ -105,7 +105,7 @@ impl LockTable {
 
     /// Appends the next slice of the snapshot, and returns whether more follow. A slice covers the
     /// next `node_count_max` nodes, plus any records that were encoded ahead of a change.
-    /// Concatenate the slices to get the input for [`LockTable::decode_snapshot`].
+    /// Concatenate the slices before decoding them.
     pub fn continue_snapshot(&mut self, node_count_max: u32, out: &mut Vec<u8>) -> bool {
         self.export.take_if(|export| !export.next_slice(&self.store, node_count_max, out));
         self.export.is_some()
@@ -121,7 +121,7 @@ impl LockTable {
         self.export = None;
     }
 
-    /// Decodes the output of [`LockTable::encode_snapshot`] or [`LockTable::continue_snapshot`].
+    /// Decodes a snapshot from [`LockTable::encode_snapshot`] or [`LockTable::begin_snapshot`].
     /// Leases and waits start again at `now`, so none ends early. Accepts untrusted bytes: the
     /// result satisfies every invariant, and the memory it takes is bounded by the size of the
     /// input.

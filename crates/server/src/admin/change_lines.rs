@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 #[derive(Debug, Deserialize, Serialize)]
 pub(crate) struct DrainLine {
     pub(crate) is_draining: bool,
-    /// What the drain is still waiting for. `None` once no lock is held and none can be granted.
+    /// What the drain is still waiting for. During a drain, `None` means that it is complete.
     pub(crate) waiting_for: Option<String>,
     /// The number of held locks that the drain is waiting for.
     pub(crate) locks: usize,

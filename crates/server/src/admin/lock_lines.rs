@@ -8,8 +8,7 @@ use ticketing_engine::requests::clients::ClientInfo;
 #[derive(Debug, Deserialize, Serialize)]
 pub(crate) struct KeyLine {
     pub(crate) key: String,
-    /// `None` if nobody holds the key because its first waiter also needs another key, which is not
-    /// free.
+    /// `None` if nobody holds the key because its first waiter is still waiting for another key.
     pub(crate) holder: Option<HolderLine>,
     pub(crate) waiters: u32,
 }

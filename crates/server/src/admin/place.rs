@@ -15,11 +15,11 @@ pub(crate) const SERVICE_SOCKET: &str = "/run/ticketing/admin";
 /// The socket's file name if the server listens on the default address.
 const DEFAULT_NAME: &str = "5225";
 
-/// The default socket path for a server with these settings. `None` if the server listens on port
-/// 0, or the platform has no admin sockets.
+/// The default socket path for a server with these settings. `None` if its first listen address has
+/// port 0, or the platform has no admin sockets.
 pub(crate) fn default_path(settings: &Settings) -> Option<PathBuf> {
     let address = settings.listen.first().filter(|address| address.port() != 0)?;
-    // Two servers can't listen on 127.0.0.1 and 0.0.0.0 with the same port. The port alone
+    // Two servers normally can't listen on 127.0.0.1 and 0.0.0.0 with the same port. The port alone
     // therefore names the socket, and commands needn't know which of the two addresses is in use.
     let is_usual =
         [Ipv4Addr::LOCALHOST, Ipv4Addr::UNSPECIFIED].iter().any(|ip| address.ip() == *ip);
@@ -29,7 +29,7 @@ pub(crate) fn default_path(settings: &Settings) -> Option<PathBuf> {
 
 /// Chooses the socket for a command when none is configured. Prefers the user's `own` socket, and
 /// falls back to the packaged service's socket only for the default address. The `service` path can
-/// be trusted, because only the system can create a file there.
+/// be trusted, because only root and the service's user can create a file there.
 pub(crate) fn find(own: PathBuf, service: &Path) -> PathBuf {
     let is_service = own.ends_with(DEFAULT_NAME) && !own.exists() && service.exists();
     if is_service { service.to_owned() } else { own }

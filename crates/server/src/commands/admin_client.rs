@@ -40,7 +40,7 @@ impl AdminClient {
     /// Fetches the server's status, as lines of text.
     ///
     /// # Errors
-    /// If no server answers.
+    /// If no server answers with a status.
     pub(crate) fn status(&self) -> Result<String, String> {
         // On the admin socket, servers of every version answer an empty request with their status.
         let request = if let Self::Local(_) = self { "" } else { "status\n" };

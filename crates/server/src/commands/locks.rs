@@ -18,7 +18,7 @@ use ticketing_wire_codec::check_key;
 
 /// Refresh interval of `--watch`.
 const WATCH_PAUSE: Duration = Duration::from_secs(1);
-/// Default of `--limit` with `--watch`, so that a list fits on a screen.
+/// How many lines fit on a screen. This is the default of `--limit` with `--watch`.
 const WATCH_LIMIT: usize = 20;
 /// To bound memory use, an incoming key list is sorted and truncated to `--limit` whenever it
 /// reaches twice that limit or twice this count, whichever is larger.
@@ -152,7 +152,7 @@ impl Arguments {
         Ok(Locks::Keys(keys))
     }
 
-    /// Fetches one key's holder and waiters. Returns `None` if the key is free.
+    /// Fetches one key's holder and waiters. Returns `None` if the key has neither.
     fn read_queue(&self, server: &AdminClient, key: &str) -> Result<Option<Locks>, String> {
         let mut state = None;
         let mut waiters = Vec::new();

@@ -6,7 +6,7 @@ use std::io::{self, Write};
 use std::thread;
 use tracing::Level;
 
-/// Prints a command's whole output.
+/// Writes `text` to standard output and flushes it.
 ///
 /// # Errors
 /// If it cannot be written, for example to a full disk or a closed pipe.

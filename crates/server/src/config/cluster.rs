@@ -69,7 +69,7 @@ pub enum ClusterError {
          survives the loss of 1 or 2"
     )]
     SlotCount(usize),
-    /// Two slots have the same address.
+    /// An address occurs twice among the slots' client and peer addresses.
     #[error(
         "TICKETING_CLUSTER_SLOTS: {} is listed twice; give every slot its own address",
         excerpt(.0)
@@ -127,9 +127,9 @@ impl Settings {
         missing.map(|(name, _)| name)
     }
 
-    /// Returns a warning for each slot address that `cluster new` would reject. These aren't
-    /// errors, because the cluster may already be running with them: a node never resolves client
-    /// addresses or its own peer address.
+    /// Returns a warning for each slot with an address that [`Host::all_of`] rejects. Unlike in
+    /// `cluster new`, this isn't an error, because the cluster may already be running with that
+    /// address: a node never resolves client addresses or its own peer address.
     pub(crate) fn slot_warnings(&self) -> impl Iterator<Item = String> {
         let faults = self.cluster_slots.iter().filter_map(|slot| Host::all_of(slot).err());
         faults.map(|fault| format!("TICKETING_CLUSTER_SLOTS: {fault}; the identity stays the same"))
@@ -211,7 +211,8 @@ fn with_port(address: &str, default_port: Option<u16>) -> Option<String> {
     is_host(address).then(|| format!("{address}:{port}"))
 }
 
-/// Whether `text` is a host name or an IP address. A bare number is taken for a port, and rejected.
+/// Whether `text` is a host name, an IPv4 address or a bracketed IPv6 address. A bare number is
+/// taken for a port, and rejected.
 fn is_host(text: &str) -> bool {
     if let Some(inner) = text.strip_prefix('[').and_then(|rest| rest.strip_suffix(']')) {
         return inner.parse::<Ipv6Addr>().is_ok();

@@ -39,8 +39,8 @@ pub(super) fn adapt(program: Command) -> Command {
     })
 }
 
-/// Returns a warning for each environment variable that `dev` ignores although the corresponding
-/// flag would have had an effect.
+/// Returns warnings about [`ACCEPTED`] settings that are given only as environment variables, which
+/// `dev` ignores.
 pub(crate) fn ignored_by_dev(
     arguments: impl Iterator<Item = OsString>,
     variable: impl Fn(String) -> Option<OsString>,

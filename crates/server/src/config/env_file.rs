@@ -18,7 +18,7 @@ use ticketing_auth::{excerpt, is_url, visible_path};
 
 /// The long name of the `--env-file` flag.
 pub(super) const LONG: &str = "env-file";
-/// Limit on the errors reported about lines in env files, and separately on the warnings.
+/// Limit on the errors about unknown variables in env files, and separately on the warnings.
 const MESSAGE_COUNT_MAX: usize = 32;
 
 /// Defines `--env-file`. It isn't a flag of [`Settings`], because it has no environment variable.
@@ -34,7 +34,8 @@ pub(crate) fn env_file_flag() -> Arg {
 /// from.
 #[derive(Clone, Debug, Default)]
 pub struct EnvFiles {
-    /// The `TICKETING_*` variables of all files, by name.
+    /// The `TICKETING_*` variables of all files, by name. [`Self::add_flags`] drops the unused
+    /// ones.
     variables: BTreeMap<String, Variable>,
     warnings: Vec<String>,
 }

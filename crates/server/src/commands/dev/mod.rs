@@ -68,7 +68,7 @@ pub(crate) struct Arguments {
 }
 
 /// Runs the servers until the user's command exits. Without a command, runs until a stop signal
-/// arrives, the parent process exits or, with `--stop-with-input`, standard input is closed.
+/// arrives or whoever started `dev` has gone (see [`caller_gone`]).
 pub(crate) async fn serve(
     arguments: &Arguments,
     settings: &Settings,

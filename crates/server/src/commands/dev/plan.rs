@@ -102,8 +102,8 @@ impl Plan {
     }
 
     /// The environment for the user's command: `TICKETING_URL`, plus the variables for its separate
-    /// parts. Env file loaders don't override variables that are already set, so the command's own
-    /// env file can't make these conflict with the URL.
+    /// parts. Env file loaders normally don't override variables that are already set, so the
+    /// command's own env file can't make these conflict with the URL.
     pub(super) fn variables(&self) -> Result<Vec<(&'static str, String)>, String> {
         let url = self.target()?;
         let variables = [
