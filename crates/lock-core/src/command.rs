@@ -5,8 +5,8 @@ use core::time::Duration;
 use crate::limits::{SESSION_COUNT_MAX, SESSION_INDEX_BITS};
 
 /// Identifies a client session. The low 20 bits are a dense index, which the engine reuses only
-/// after [`Command::CloseSession`]. The other 44 bits distinguish sessions that have the same
-/// index, including sessions of other server processes.
+/// after the session has closed. The other 44 bits distinguish sessions that have the same index,
+/// including sessions of other server processes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct SessionId(u64);
 
@@ -57,8 +57,8 @@ pub struct TableLimits {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[allow(missing_docs, reason = "the names of the other fields explain them")]
 pub enum Command<'a> {
-    /// Acquires all keys or none: grants them, queues the request, or times out at once if a key is
-    /// taken and the wait is 0.
+    /// Acquires all keys or none. Unless it is refused, the request is granted or queued. With a
+    /// wait of 0, it times out at once if any of its keys is held or waited for.
     Acquire {
         owner: Owner,
         /// How long the request may wait in the queue. With 0, it is never queued.
@@ -72,9 +72,9 @@ pub enum Command<'a> {
         /// if `wait_seconds` is 0.
         since: u64,
     },
-    /// Drops every waiter, in order of `wait_seconds` and then of arrival. This is the first
-    /// command of a new Raft term, so its events may refer to sessions that the caller doesn't
-    /// know.
+    /// Drops every waiter, in order of `wait_seconds` and then of arrival. Used to drain, stop or
+    /// change leaders. At the start of a Raft term, its events may refer to sessions that the
+    /// caller doesn't know.
     ClearWaiters,
     /// Drops the session's waiters in order of arrival. Its grants stay.
     CloseSession { session: SessionId },
@@ -100,8 +100,8 @@ pub enum Command<'a> {
     },
     /// Makes all later tokens greater than `floor`.
     RaiseTokenFloor { floor: u64 },
-    /// Ends a grant whose reply cannot be delivered. No effect if the request does not hold the
-    /// token. May follow [`Command::CloseSession`].
+    /// Revokes a grant, for example because its reply cannot be delivered. No effect if the request
+    /// does not hold the token. May follow [`Command::CloseSession`].
     Reclaim {
         /// The request that was granted. Request id 0 matches any request of the session, but makes
         /// the lookup slower.

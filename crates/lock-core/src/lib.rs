@@ -3,7 +3,7 @@
 //! [`LockTable`] keeps, for each key, its holder and a FIFO queue of waiters. [`LockTable::apply`]
 //! takes a [`Command`] and passes the resulting [`Event`]s to a sink. The crate reads no clock,
 //! uses no randomness and does no I/O, so the same commands produce the same events and the same
-//! digest on every replica. The `now` argument only sets local deadlines.
+//! digest on every replica. The `now` argument only affects local deadlines and durations.
 //!
 //! ```
 //! use ticketing_lock_core::{Command, Event, Instant, LockTable, Owner, SessionId, TableLimits};

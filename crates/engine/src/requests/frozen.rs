@@ -1,9 +1,10 @@
 //! Finds the waiters of frozen processes, which would each block their key for a whole lease.
 //!
 //! A client that sends probes counts its lease from its last answered request, so it cannot use a
-//! grant if its connection has been silent for longer than the lease. Such a waiter is *skipped*
-//! when its turn comes: it is answered `NotActive`, and its grant is revoked. This is decided
-//! before the reply is queued, so no client ever sees the token.
+//! grant if its connection has been silent for longer than the lease. If the silence has also
+//! lasted [`FROZEN_SILENCE_MIN`], the waiter is *skipped* when its turn comes: it is answered
+//! `NotActive`, and its grant is revoked. This is decided before the reply is queued, so no client
+//! ever sees the token.
 
 use crate::limits::{
     FROZEN_SILENCE_MIN, SERVER_STALL_TIME_MIN, SKIP_LOG_COUNT_MAX, SKIP_LOG_PERIOD,
@@ -18,8 +19,8 @@ pub(crate) struct Silence {
     since: Instant,
     /// Whether the server has executed a probe from this connection.
     has_probed: bool,
-    /// Whether the client has sent its name. Such clients also send probes, but only after waiting
-    /// for a second, which may never happen even on a busy key.
+    /// Whether the client has sent its name. This shows that it supports probes, even if it has
+    /// never waited long enough (a second) to send one.
     has_name: bool,
     /// The latest grant time among the connection's expired locks.
     expired_grant_at: Option<Instant>,
@@ -83,7 +84,7 @@ impl Uptime {
 /// Rate-limits the logging of frozen connections whose waiters were skipped.
 #[derive(Debug, Default)]
 pub(crate) struct SkipLog {
-    /// The sessions skipped in this period, and how long each had been silent.
+    /// The skipped sessions chosen for logging in this period, and how long each had been silent.
     skipped: Vec<(SessionId, Duration)>,
     /// How many entries of `skipped` have already been returned by `take`.
     taken_count: usize,

@@ -15,6 +15,7 @@ const BUCKET_COUNT: usize = u64::BITS as usize * PART_COUNT;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Histogram {
     /// Buckets `4 * n` to `4 * n + 3` evenly divide the range from 2^n to 2^(n+1) nanoseconds.
+    /// Samples below 8 ns are not placed exactly.
     counts: [u64; BUCKET_COUNT],
     /// Needs 128 bits, because a million continuously held locks would overflow 64 in five hours.
     sum_nanoseconds: u128,

@@ -25,7 +25,8 @@ impl<'a> Holders<'a> {
     }
 
     /// The client that holds a grant made to `session`. For a long hold, this is the client that
-    /// last renewed any of the session's long holds, possibly over a newer connection.
+    /// last renewed any of the session's long holds on this server, possibly over a newer
+    /// connection.
     pub fn of_grant(self, session: SessionId, is_long_hold: bool) -> ClientInfo {
         let renewer = is_long_hold.then(|| self.sessions.clients.renewer(session)).flatten();
         renewer.cloned().unwrap_or_else(|| self.of_session(session))

@@ -1,6 +1,6 @@
 //! Decodes a connection's input and executes the requests. Checks run in the order that the
 //! protocol specifies: field values, the node's role, the client's rights, capacity. Since the role
-//! comes first, only the rights configured on the leader matter.
+//! comes before the rights, only the rights configured on the leader matter.
 
 use super::busy::BusyLimit;
 use super::command::{seeks_leader, withdrawn_by};
@@ -78,8 +78,8 @@ impl<L: Locks> Engine<L> {
 
         let (mut used, mut stop) = self.execute_frames(current, &buffered, now);
         if used < buffered_size {
-            // Either no frame is complete and the buffer took all of the input, or the first
-            // request has to wait.
+            // Either no frame is complete and the buffer took all of the input, or the first frame
+            // is malformed or has to wait.
             self.sessions.get(session).buffered = buffered;
             if matches!(stop, Stop::Stall) {
                 self.sessions.get(session).buffered.extend_from_slice(&input[moved..]);

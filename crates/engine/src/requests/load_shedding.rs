@@ -15,8 +15,8 @@ impl<L: Locks> Engine<L> {
         self.locks.set_memory_left(bytes);
     }
 
-    /// Frees the memory left over from ended locks, if at least half of the lock table is unused
-    /// and the table is larger than the free memory, `bytes_left`.
+    /// Frees the memory left over from ended locks, if at least half of the lock table (and at
+    /// least 1 MiB) is unused and the table is larger than the free memory, `bytes_left`.
     pub fn shrink(&mut self, bytes_left: usize) {
         while self.shrink_step(bytes_left, Instant::from_nanos(0)) {}
     }
@@ -44,8 +44,9 @@ impl<L: Locks> Engine<L> {
         }
     }
 
-    /// Ends the sessions with the most unread replies or incomplete input, until their memory makes
-    /// up for `excess_bytes`. Sessions that keep up are not affected.
+    /// Ends the sessions with the most unread replies or incomplete input, until their estimated
+    /// memory makes up for `excess_bytes`. Sessions with no write backlog and little buffered data
+    /// are spared. Does nothing if the previous round was only a few milliseconds ago.
     pub fn relieve(&mut self, excess_bytes: usize, now: Instant) {
         // The sessions ended in the previous round may still be freeing their memory.
         if now < self.next_shedding_at {

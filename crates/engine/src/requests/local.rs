@@ -1,4 +1,4 @@
-//! The locks of a single server: requests take effect at once.
+//! The locks of a single server that isn't durable: requests take effect at once.
 
 use super::clients::Clients;
 use super::command::{KeyList, withdrawn_by};
@@ -20,13 +20,13 @@ use ticketing_wire_codec::{ErrorCode, Operation, Reply, RequestId, Token};
 /// What a stopped server leaves to its successor.
 #[derive(Debug)]
 pub struct FinalState {
-    /// The longest recently used lease, and the last fencing token.
+    /// The lease limit to record for the next process, and the last fencing token.
     pub persisted: Persisted,
     /// How long the leases of this server's own predecessor may still run.
     pub lease_time_left: Duration,
     /// All grants. There are no waiters any more.
     pub table: LockTable,
-    /// The clients that hold the grants.
+    /// The known clients, used to look up who holds each grant.
     pub clients: Clients,
     /// When the server stopped, on the lock table's clock.
     pub stopped_at: Instant,
@@ -50,8 +50,8 @@ impl Local {
     /// Creates a single server's lock state, taking over any grants in `table`.
     #[doc(hidden)]
     pub fn new(settings: &EngineSettings, mut table: LockTable) -> Self {
-        // Tokens start at `TOKEN_MIN`, because a release with a lower number in its token field is
-        // a withdrawal of that request id.
+        // Tokens start above `TOKEN_MIN`, because a withdrawal is encoded as a release with a lower
+        // number, the request id, in its token field.
         let floor = settings.token_floor.max(TOKEN_MIN).max(table.token_last());
         let now = Instant::from_nanos(0);
         for command in
@@ -125,7 +125,7 @@ impl Local {
         table.apply(command, now, &mut Counting(counters, KeyLogging(Some(key_log), replies)));
     }
 
-    /// Whether `operation` is an acquire that the lock table would refuse or time out immediately.
+    /// Whether `operation` is an acquire that will fail at once. See [`LockTable::refuses`].
     fn refuses(&self, operation: &Operation<'_>) -> bool {
         let Operation::Acquire { wait_seconds, keys, .. } = *operation else { return false };
         self.table.refuses(wait_seconds, KeyList::new().of(keys))

@@ -96,8 +96,9 @@ pub(crate) trait Locks: Inspect {
     /// a single server removes a bounded number at a time.
     fn drop_waiters(&mut self, sessions: &mut Sessions, session: SessionId, now: Instant) -> bool;
 
-    /// Revokes a grant whose reply could not be delivered. `token` is `None` if the undelivered
-    /// reply was `Indeterminate`, so that the request may or may not have been granted.
+    /// Revokes a grant, for example because its reply could not be delivered. `token` is `None` if
+    /// the undelivered reply was `Indeterminate`, so that the request may or may not have been
+    /// granted.
     fn reclaim(
         &mut self,
         sessions: &mut Sessions,
@@ -128,10 +129,10 @@ pub(crate) trait Locks: Inspect {
 
     fn is_draining(&self) -> bool;
 
-    /// Answers all waiters and grants nothing more.
+    /// Makes a single server refuse its waiters and all new requests. Does nothing in a cluster.
     fn stop(&mut self, _sessions: &mut Sessions, _now: Instant) {}
 
-    /// Whether every request is refused because the server is stopping.
+    /// Whether every request is refused because a single server is stopping.
     fn is_stopped(&self) -> bool {
         false
     }

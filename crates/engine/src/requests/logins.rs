@@ -67,7 +67,7 @@ struct InUse {
     removed_at: Option<Instant>,
 }
 
-/// The logins of the open sessions. Sessions with the same token and rights share an entry.
+/// The logins of the open sessions. A new session reuses an entry with the same token and rights.
 #[derive(Debug, Default)]
 pub(crate) struct Logins {
     in_use: Slab<InUse>,

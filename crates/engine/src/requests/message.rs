@@ -1,5 +1,6 @@
-//! Classifies well-formed client frames. Protocol extensions are encoded as releases with an
-//! invalid key, so that an older server refuses the frame but keeps the connection open.
+//! Classifies well-formed client frames. Renewals, queue position hints and client names are
+//! encoded as releases with an invalid key, so that an older server refuses the frame but keeps the
+//! connection open.
 
 use ticketing_wire_codec::{
     ClientName, ErrorCode, Note, Operation, RequestFrame, RequestId, RequestKind, Restart, Step,

@@ -75,7 +75,7 @@ pub struct EngineSettings {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[must_use]
 pub enum Turn {
-    /// Write the replies, then close.
+    /// Write the replies, unless the [`EndReason`] says that they are discarded, and then close.
     End(EndReason),
     /// Write the replies and keep reading.
     Serve,
@@ -313,7 +313,7 @@ impl<L: Locks> Engine<L> {
     }
 
     /// Opens a reserved session once its connection has authenticated. Returns `false` if the
-    /// connection limit has been reached.
+    /// connection limit has been reached, or after [`Self::shut_down`].
     pub fn open(&mut self, session: SessionId) -> bool {
         if self.sessions.open_count() >= self.connection_count_max {
             return false;
@@ -326,7 +326,8 @@ impl<L: Locks> Engine<L> {
     /// Like [`Self::open`], and remembers the token and its rights.
     ///
     /// # Errors
-    /// If the server or the application has reached its connection limit.
+    /// If the server or the application has reached its connection limit, or the server is
+    /// stopping.
     #[doc(hidden)]
     pub fn open_as(&mut self, session: SessionId, login: Login) -> Result<(), LoginRefusal> {
         self.sessions.logins.admit(&login)?;
@@ -450,8 +451,8 @@ impl<L: Locks> Engine<L> {
         self.locks.next_deadline().into_iter().chain(self.sessions.next_deadline()).min()
     }
 
-    /// Tells every session to write its remaining replies and close, and refuses new sessions. A
-    /// single server first answers all waiters.
+    /// Tells every session to write its remaining replies and close, and refuses new sessions. With
+    /// local locks, all waiters are answered first.
     pub fn shut_down(&mut self, now: Instant) {
         self.connection_count_max = 0;
         self.locks.stop(&mut self.sessions, now);

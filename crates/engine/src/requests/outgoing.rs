@@ -2,7 +2,7 @@
 
 use ticketing_wire_codec::{Reply, ReplyRules, RequestId, Step, Token, decode_reply};
 
-/// Written frames are removed from the buffer once they exceed this size.
+/// Written frames are removed from the buffer once they reach this size.
 const COMPACT_SIZE_BYTES: usize = 64 * 1024;
 /// Decoding rules that accept any slot number, since this server encoded the frames itself.
 const RULES: ReplyRules = ReplyRules::Cluster { voter_count: 5 };

@@ -61,8 +61,8 @@ impl QueueHints {
         self.request_id = Some(request_id);
     }
 
-    /// Converts `first`, the client's time of first sending an acquire, to the queue clock. Also
-    /// keeps the clock offset fixed for [`HINT_OFFSET_KEEP_TIME`].
+    /// Converts `first`, the client's time of first sending an acquire, to the queue clock, capped
+    /// at the current time. Also keeps the clock offset fixed for [`HINT_OFFSET_KEEP_TIME`].
     pub(crate) fn enqueue_time(
         &mut self,
         first: NonZeroU64,

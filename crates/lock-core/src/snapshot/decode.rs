@@ -7,8 +7,8 @@ use super::{Format, Header, LONG_HOLD_BIT, RECORD_HEAD_SIZE_BYTES, RECORD_SIZE_B
 use crate::command::{Owner, Request, SessionId, TableLimits};
 use crate::limits::SET_KEY_COUNT_MAX;
 
-/// Why a snapshot can't be used. For every error except `Memory` and `Version`, the remedy is to
-/// fetch the snapshot again, from another replica if the error repeats.
+/// Why a snapshot can't be used. Every error except `Memory` and `Version` means that the data is
+/// invalid. A replica should then fetch it again, from another replica if the error repeats.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum SnapshotFault {
@@ -20,7 +20,7 @@ pub enum SnapshotFault {
     Duplicate,
     /// The table needs more memory than it may allocate.
     Memory,
-    /// The size does not match the number of grants and waiters.
+    /// The input is truncated or can't be parsed, or its records don't match the header's counts.
     Size,
     /// The snapshot has a format that this version cannot read.
     Version {

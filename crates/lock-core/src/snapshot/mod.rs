@@ -29,7 +29,7 @@ pub(crate) const HEADER_SIZE_BYTES: usize = 44;
 pub(crate) const RECORD_HEAD_SIZE_BYTES: usize = 27;
 /// Size of the smallest record, which has a single one-byte key.
 pub(crate) const RECORD_SIZE_BYTES_MIN: usize = RECORD_HEAD_SIZE_BYTES + 2;
-/// Size of a timed record without its keys: the fixed fields plus the time left.
+/// Size of the parts that every timed record has besides its keys: fixed fields and time left.
 pub(crate) const RECORD_SIZE_BYTES_WITHOUT_KEYS: usize = RECORD_HEAD_SIZE_BYTES + 8;
 /// Extra size of a long hold's timed record: its renewal count and the time since its grant.
 pub(crate) const HOLD_SIZE_BYTES: usize = 2 + 8;
@@ -60,7 +60,8 @@ impl Format {
     }
 }
 
-/// Whether a snapshot includes remaining times. In both forms, records may be in any order.
+/// Whether a snapshot includes remaining times. For both forms, [`crate::LockTable::decode_stored`]
+/// accepts the records in any order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Stored {
     /// Each record is followed by the time left on its lease or wait. Written by

@@ -1,7 +1,7 @@
 //! The bucket array of an intrusive hash table, whose members are chained through their own fields.
 //!
 //! The table uses linear hashing: it grows by splitting one bucket at a time, and shrinks by
-//! merging them back. So no request ever waits for a full rehash, and a member costs 4 bytes.
+//! merging them back. So no request ever waits for a full rehash, and a bucket costs 4 bytes.
 
 use alloc::vec;
 use alloc::vec::Vec;

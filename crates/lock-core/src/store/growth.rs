@@ -2,13 +2,15 @@
 
 use alloc::vec::Vec;
 
-/// A full pool grows by its capacity divided by this number. Large allocations grow without being
-/// copied, so doubling would save little time and leave up to half of the memory unused.
+/// A full pool normally grows by its capacity divided by this number. Large allocations grow
+/// without being copied, so doubling would save little time and leave up to half of the memory
+/// unused.
 const GROWTH_DIVISOR: usize = 8;
 /// The most that a pool grows in one step, unless the caller asks for more.
 const GROWTH_SIZE_BYTES_MAX: usize = 64 << 20;
-/// A growth step is capped at the remaining memory divided by this number. This way all pools reach
-/// the memory limit together, and little memory is stranded as spare capacity.
+/// A growth step is capped at the remaining memory divided by this number, unless the caller asks
+/// for more. This way all pools reach the memory limit together, and little memory is stranded as
+/// spare capacity.
 const LEFT_DIVISOR: usize = 8;
 
 /// Tries to reserve capacity for `count` more entries. Allocates at most `bytes_left`, and

@@ -2,7 +2,7 @@
 //! of the original grant.
 //!
 //! These don't fit into a node, so they are stored in an array parallel to the node pool. The array
-//! is only allocated for the table's first long hold.
+//! isn't allocated until the table's first renewal needs it.
 
 use alloc::vec::Vec;
 

@@ -51,14 +51,15 @@ impl Store {
         self.holds.keep_room(&self.nodes, NODE_COUNT_PER_KEY * key_count);
     }
 
-    /// Adds enough hash buckets for `key_count` more keys and their requests.
+    /// Adds enough hash buckets for `key_count` more keys and their requests, as far as
+    /// `bytes_left` allows.
     pub(crate) fn grow_buckets(&mut self, key_count: usize, bytes_left: &mut usize) {
         self.keys.grow_buckets(key_count, bytes_left);
         self.owners.grow_buckets(&mut self.nodes, key_count, bytes_left);
         self.order.grow_buckets(&mut self.nodes, key_count, bytes_left);
     }
 
-    /// Allocates an empty store's hash buckets up front, to avoid rehashing while it fills.
+    /// Presizes an empty store's key and owner indexes, to avoid rehashing while it fills.
     pub(crate) fn presize(
         &mut self,
         key_count: usize,

@@ -1,9 +1,9 @@
 //! The nodes that store requests. They live in one pool and form intrusive lists called *rings*.
 //!
-//! A request keeps the same node from its arrival until it ends. The node of a single-key request
-//! is itself a member of that key's queue. A multi-key request (a *set*) has an extra node per key,
-//! a *link*, which represents it in that key's queue. Rings are circular and doubly linked, so the
-//! index of the first member is enough to reach both ends.
+//! A request keeps its node until it ends, though compaction may move it. The node of a single-key
+//! request is itself a member of that key's queue. A multi-key request (a *set*) has an extra node
+//! per key, a *link*, which represents it in that key's queue. Rings are circular and doubly
+//! linked, so the index of the first member is enough to reach both ends.
 //!
 //! Each waiter also has a [*proxy*](State::Proxy) node. Proxies and links have no timer, so they
 //! reuse the timer's fields for the waiter's enqueue time and for their children in a

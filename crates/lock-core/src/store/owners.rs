@@ -1,8 +1,9 @@
 //! An index of grants and waiters by owner (session and request id).
 //!
-//! This is a hash table in which each bucket is a ring, oldest first. Clients choose their own
-//! request ids, so the hash is keyed with a secret. They may also reuse an id, so lookups stop at
-//! the first match instead of scanning every request with that id.
+//! This is a hash table in which each bucket is a ring, and an owner's entries stay in the order in
+//! which they were added. Clients choose their own request ids, so the hash is keyed with a secret.
+//! They may also reuse an id, so lookups stop at the first match instead of scanning every request
+//! with that id.
 
 use super::buckets::Buckets;
 use super::keys::WARMED_KEY_COUNT;

@@ -79,7 +79,7 @@ impl<T: Slot> Pool<T> {
         self.free_count() + make_room(&mut self.slots, more, bytes_left)
     }
 
-    /// Shrinks the spare capacity to at most `count` slots.
+    /// Shrinks the capacity beyond the last slot to at most `count` slots. Free slots are kept.
     pub(crate) fn keep_room(&mut self, count: usize) {
         self.slots.shrink_to(self.slots.len() + count);
     }

@@ -6,7 +6,7 @@ use alloc::boxed::Box;
 
 use super::node::{NIL, Nodes, State};
 
-/// Size of the ring buffer. Tokens are consecutive, so this many recent grants never collide.
+/// Size of the ring buffer. This many grants with consecutive tokens never collide.
 const GRANT_COUNT: u64 = 4_096;
 
 #[derive(Debug)]

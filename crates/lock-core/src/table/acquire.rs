@@ -25,8 +25,9 @@ impl LockTable {
         self.check_capacity(keys.len() - found_count, node_count).is_err()
     }
 
-    /// The fast path of an acquire: if the key is free, grants it and returns the token. Otherwise
-    /// returns the result of admitting the request, to be passed to [`Self::finish_acquire`].
+    /// The fast path of an acquire: if the key is unused and the request isn't refused, grants it
+    /// and returns the token. Otherwise returns the result of admitting the request, to be passed
+    /// to [`Self::finish_acquire`].
     pub(super) fn take_free_key(
         &mut self,
         request: Request,

@@ -1,22 +1,22 @@
 //! Reserves memory for future requests.
 //!
-//! The table's pools only grow through this module, and only for an acquire or the first renewal.
-//! So a request can be refused before memory runs out, and a release never needs more memory.
+//! The pools are grown in advance, before an acquire or a grant's first renewal needs the space. So
+//! a request can be refused before memory runs out, and a release never needs more memory.
 
 use super::shrink::Shrinking;
 use crate::store::Store;
 use crate::time::Instant;
 
-/// Capacity is reserved for at least this many keys at a time, so that it rarely needs checking.
+/// The usual minimum number of keys to reserve capacity for, so that it rarely needs checking.
 const KEY_COUNT_MIN: usize = 64;
-/// Capacity is rechecked after this many keys. Each check adds the hash buckets for the next keys,
-/// so this limit bounds how long a check takes.
+/// Capacity is rechecked after at most this many keys, unless more were reserved at once. Each
+/// check adds the hash buckets for the next keys, so this limit bounds how long a check takes.
 const KEY_COUNT_PER_CHECK: usize = 256;
 
 /// Decides when the memory of a store grows and shrinks.
 #[derive(Debug)]
 pub(super) struct Budget {
-    /// How many more keys can be requested before any pool might have to grow.
+    /// How many more keys can be requested before the pools' capacity must be rechecked.
     room: usize,
     /// How many requests remain to be restored from a snapshot, or `usize::MAX` at other times.
     expected_count: usize,

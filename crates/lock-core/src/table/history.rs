@@ -10,7 +10,7 @@ const MULTIPLIER: u64 = 0x9e37_79b9_7f4a_7c15;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct History(u64);
 
-/// Changes that emit no event.
+/// State changes that no event describes.
 #[derive(Clone, Copy)]
 #[repr(u64)]
 pub(crate) enum Change {
