@@ -14,7 +14,8 @@ pub const IN_FLIGHT_TOTAL_COUNT_MAX: u64 = 4_000_000;
 /// Time limit from the first byte of a frame to its last. A network outage of a few seconds must
 /// not cost a client its queue positions. See "What ends a connection" in the client protocol.
 pub const FRAME_TIME_MAX: Duration = Duration::from_secs(20);
-/// How long a client may leave replies unread. See "What ends a connection" in the client protocol.
+/// How long a client may go without reading any of its waiting replies. See "What ends a
+/// connection" in the client protocol.
 pub const DRAIN_TIME_MAX: Duration = Duration::from_secs(10);
 
 /// The server stops reading from a connection once this many reply bytes are waiting to be written.
@@ -24,10 +25,11 @@ pub const UNWRITTEN_SIZE_BYTES_MAX: usize = 16 * 1024;
 pub const POOLED_BUFFER_COUNT_MAX: usize = 128;
 /// Largest buffer that is kept for reuse. Larger buffers are freed.
 pub const POOLED_BUFFER_SIZE_BYTES_MAX: usize = 8 * 1024;
-/// Maximum number of expired deadlines to handle before releasing the engine's mutex.
+/// Maximum number of expired deadlines to handle before releasing the engine's mutex. The deadlines
+/// of locks and those of sessions are counted separately.
 pub const DUE_COUNT_PER_TURN_MAX: usize = 512;
-/// Maximum number of a closed connection's waiters to dequeue before releasing the engine's mutex.
-/// This takes 2 ms if they all wait for key sets of the maximum size.
+/// Maximum number of a closed connection's waiters that a non-durable single server dequeues in one
+/// step. This takes 2 ms if they all wait for key sets of the maximum size.
 pub const LEAVING_COUNT_PER_TURN_MAX: usize = 512;
 
 /// Initial value of the clock that orders waiters, about 12 days. Starting above 0 leaves space for
@@ -44,8 +46,8 @@ pub const RELIEF_PAUSE: Duration = Duration::from_millis(10);
 /// Fencing tokens per millisecond of wall-clock time. No server grants locks that fast, so a token
 /// sequence that is seeded from the clock never overtakes the clock.
 pub const TOKENS_PER_MILLISECOND: u64 = 1 << 20;
-/// Number of fencing tokens reserved per write to the state directory, which means one write a
-/// minute at full load. After a crash, the server waits up to 64 ms for the clock to pass the end
+/// Number of fencing tokens reserved per write to the state directory. The next write is due once
+/// half of them are used. After a crash, the server waits up to 64 ms for the clock to pass the end
 /// of the reserved block.
 pub const TOKEN_BLOCK_SIZE: u64 = 64 * TOKENS_PER_MILLISECOND;
 /// Number of fencing tokens at the end of a reserved block that are set aside for requests that are
@@ -74,16 +76,17 @@ pub const CHECKSUM_EVERY_ENTRIES: u64 = 256;
 /// Maximum number of orphans (requests that may hold a lock but have no client) that a node tracks.
 /// This is more than a leader can have in flight when it is deposed.
 pub const ORPHAN_COUNT_MAX: usize = 65_536;
-/// After this time without a leader, a node checks whether a majority is missing. A normal election
-/// finishes sooner.
+/// How long a leader or a voter must be missing before a node's status reports the problem. A
+/// normal election finishes sooner.
 pub const LEADERLESS_TIME_MAX: Duration = Duration::from_secs(3);
 /// Upper bound on the memory for one more key, assuming the longest name and including its share of
 /// the data structures' growth.
 pub const KEY_MEMORY_SIZE_BYTES: usize = 400;
-/// A cluster always admits this many keys, regardless of the free memory that its nodes report.
-/// Connections and the log also use memory, so even a node without locks may report none free.
+/// A cluster ignores its free memory until the lock table reaches this size, counted in storage
+/// nodes (at least one per key). Connections and the log also use memory, so even a member without
+/// locks may report none free.
 pub const KEY_COUNT_ALWAYS: usize = 256;
-/// Memory needed per lock while a snapshot is being built.
+/// Memory reserved for building a snapshot, per storage node in use in the lock table.
 pub const RECORD_MEMORY_SIZE_BYTES: usize = 128;
 /// Interval at which a member reports to the others.
 pub const REPORT_PAUSE: Duration = Duration::from_millis(500);
@@ -112,17 +115,17 @@ pub const LOST_LOG_TOKEN_COUNT: u64 = 1 << 38;
 pub const LIFE_OVER_TIME_MIN: Duration = Duration::from_secs(2);
 /// Interval at which a process asks the leader for admission.
 pub const JOIN_REQUEST_PAUSE: Duration = Duration::from_millis(50);
-/// Maximum number of predecessor processes that a resumed member lists by incarnation. Older
-/// predecessors are only counted.
+/// Maximum number of predecessor processes that a resumed peer may list by incarnation. From
+/// protocol version 5 on, nodes only count their predecessors.
 pub const EARLIER_PROCESS_COUNT_MAX: usize = 64;
 /// The smallest log file size at which a node writes a snapshot to limit how much it has to replay
 /// at startup. See also [`LOG_SIZE_PER_STORED_SNAPSHOT`].
 pub const LOG_FILE_SIZE_BYTES: u64 = 16 << 20;
-/// The next snapshot is only written once the log file is this many times as large as the last
-/// snapshot. This keeps snapshots to at most a third of what a node writes.
+/// A routine snapshot waits until the log file is this many times as large as the last snapshot.
+/// This limits snapshots to about a third of what a node writes.
 pub const LOG_SIZE_PER_STORED_SNAPSHOT: u64 = 2;
-/// A snapshot is written and synced in pieces of this size, so that a log record never waits for
-/// more than one piece.
+/// A snapshot is written and synced in pieces of this size, so that log records can be written in
+/// between.
 pub const SNAPSHOT_PIECE_SIZE_BYTES: usize = 1 << 20;
 /// A write to the state directory that takes longer than this is reported as a failure. A single
 /// server then refuses the requests that depend on the write.
@@ -133,7 +136,7 @@ pub const DISK_RETRY_PAUSE: Duration = Duration::from_secs(1);
 /// also appends a log record at each check, even if the record is empty.
 pub const DISK_LOOK_PAUSE: Duration = Duration::from_secs(5);
 /// Replaces [`DISK_LOOK_PAUSE`] while a node holds locks. Each log record stores the node's running
-/// time, so a crash forgets at most this much of the time that the leases have already run.
+/// time, so a crash forgets only about this much of the time that the leases have already run.
 pub const DISK_LOOK_PAUSE_WITH_LOCKS: Duration = Duration::from_secs(1);
 /// How long the permit of `ticketing-server cluster begin-again` is valid.
 pub const PERMIT_TIME: Duration = Duration::from_secs(900);
@@ -141,26 +144,28 @@ pub const PERMIT_TIME: Duration = Duration::from_secs(900);
 /// a crashed node of protocol version 4. That node may still be running on another machine, where
 /// it serves for up to 25 s after losing its disk.
 pub const OTHER_MACHINE_TIME: Duration = Duration::from_secs(30);
-/// Time limit for a planned stop to find a successor.
+/// Time limit for a leadership hand-over, and for a durable single server to answer its outstanding
+/// requests when it stops.
 pub const HAND_OVER_TIME_MAX: Duration = Duration::from_secs(2);
-/// A leadership hand-over waits this long, plus one round trip, for the preferred successor to
-/// acknowledge the last entry.
+/// A leadership hand-over waits up to this long, plus one round trip, for the preferred successor
+/// to acknowledge the last entry.
 pub(crate) const SUCCESSOR_WAIT_TIME_MAX: Duration = Duration::from_millis(100);
 /// For this long, a hand-over avoids the previous leader, which may be about to stop.
 pub(crate) const PREDECESSOR_TIME: Duration = Duration::from_secs(10);
-/// What a node has reported about its fitness to lead is valid for this long.
+/// For this long, a peer's report of its fitness to lead counts in the decision to step down.
 pub(crate) const FITNESS_TIME_MAX: Duration = Duration::from_millis(1_200);
-/// A leader steps down if followers redirect clients for this long, and none of them arrives.
+/// A leader may step down if followers redirect clients for this long, and none of them arrives.
 pub(crate) const UNREACHABLE_TIME_MAX: Duration = Duration::from_secs(2);
 /// A commit time counts as clearly slower than another if it exceeds twice the other plus this
 /// margin.
 pub(crate) const COMMIT_TIME_MARGIN: Duration = Duration::from_millis(20);
-/// A leader steps down if its commits are clearly slower than a follower's for this long.
+/// A leader may step down if its commits are clearly slower than a follower's for this long.
 pub(crate) const SLOW_TIME_MAX: Duration = Duration::from_secs(3);
 /// The most that one tick counts towards [`UNREACHABLE_TIME_MAX`] and [`SLOW_TIME_MAX`], so that a
 /// pause of the process does not trigger a step-down.
 pub(crate) const TICK_TIME_MAX: Duration = Duration::from_millis(50);
-/// Minimum time between two step-downs of slow leaders, across the whole cluster.
+/// For this long after stepping down for being slow, a node won't do so again, and asks other
+/// leaders not to either.
 pub(crate) const SLOW_STEP_DOWN_PAUSE: Duration = Duration::from_secs(60);
 /// For this long after an operator's `step-down`, a node does not take over from a slower leader.
 pub(crate) const OPERATOR_STEP_DOWN_TIME: Duration = Duration::from_secs(3_600);
@@ -173,8 +178,8 @@ pub(crate) const BUSY_INPUT_SIZE_BYTES: u64 = 64 * 1024;
 /// A disk only counts as slow if all the syncs in its sample finished at most this long ago.
 pub(crate) const RECENT_SYNC_AGE_MAX: Duration = Duration::from_secs(3);
 
-/// A client counts as cut off from the leader if a follower keeps redirecting it to the same leader
-/// for this long. Elections and the step-down of an unreachable leader both finish sooner.
+/// A client only counts as cut off from the leader if a follower keeps redirecting it to the same
+/// leader for this long. Elections and the step-down of an unreachable leader both finish sooner.
 pub(crate) const REDIRECT_TIME_MAX: Duration = Duration::from_secs(4);
 /// A connection's streak of redirects is reset after this long without a redirect.
 pub(crate) const REDIRECT_PAUSE_MAX: Duration = Duration::from_secs(10);
@@ -188,8 +193,8 @@ pub(crate) const REDIRECT_ROUND_COUNT_MIN: u32 = 3;
 pub(crate) const CUT_OFF_WARNING_TIME: Duration = Duration::from_secs(60);
 
 /// Number of the lock table's storage slots scanned per new session, to find the disconnected
-/// clients that still hold locks. Other disconnected clients are forgotten within two full scans,
-/// so at most two of them are remembered per this many slots.
+/// clients that still hold locks. The others are forgotten within two full scans after their
+/// session index is reused, so only about two of them linger per this many slots.
 pub const CLIENT_SEARCH_STEP_COUNT: u32 = 64;
 
 /// Minimum silence before a waiter is skipped as frozen, however short its lease is. A live client
@@ -198,8 +203,8 @@ pub(crate) const FROZEN_SILENCE_MIN: Duration = Duration::from_secs(5);
 /// The server normally handles its deadlines at least once a second. A gap this long means that the
 /// server itself was stalled, and may not have read what its clients sent.
 pub(crate) const SERVER_STALL_TIME_MIN: Duration = Duration::from_secs(2);
-/// Maximum number of grants that a single server revokes from frozen waiters in one step, during
-/// which it holds the engine's mutex.
+/// Maximum number of grants that a non-durable single server revokes from frozen waiters in one
+/// step, during which it holds the engine's mutex.
 pub(crate) const SKIP_COUNT_PER_TURN_MAX: usize = 512;
 /// A frozen connection whose waiters are skipped is logged at most once per period of this length.
 pub(crate) const SKIP_LOG_PERIOD: Duration = Duration::from_secs(60);
@@ -210,7 +215,7 @@ pub(crate) const SKIP_LOG_COUNT_MAX: usize = 20;
 pub(crate) const BUSY_KEY_PERIOD: Duration = Duration::from_secs(5);
 /// Number of timeouts within [`BUSY_KEY_PERIOD`] that make a key worth logging. Fewer are normal.
 pub(crate) const BUSY_KEY_TIMEOUT_COUNT_MIN: u64 = 5;
-/// Maximum number of busy keys tracked at once. Each failed acquire searches them linearly.
+/// Maximum number of busy keys tracked at once. They are searched linearly.
 pub(crate) const BUSY_KEY_COUNT_MAX: usize = 16;
 /// Maximum number of busy keys logged per [`BUSY_KEY_PERIOD`].
 pub(crate) const BUSY_KEY_LOG_COUNT_MAX: usize = 3;
@@ -224,5 +229,6 @@ pub const EXPIRY_LOG_COUNT_MAX: usize = 100;
 /// leases expire on purpose does not hide the expiries of other clients.
 pub const EXPIRY_LOG_PER_SESSION_COUNT_MAX: usize = 10;
 
-/// A follower is not ready if it is further behind than this many log entries.
+/// A node is not ready while it has more committed entries than this left to apply. A leader also
+/// won't step down automatically for a follower that is further behind than this.
 pub const READY_LAG_ENTRIES_MAX: u64 = 1_000;

@@ -1,7 +1,7 @@
 //! The queue of encoded frames waiting to be sent to one peer.
 //!
-//! A leader sends each entry to all followers. To avoid copies, large entries are written to the
-//! socket straight from the log's memory.
+//! A leader sends each entry to all followers. To avoid copies, a large entry that ends a message
+//! is written to the socket straight from the log's memory.
 
 use super::convert::encode;
 use super::message::PeerMessage;

@@ -15,8 +15,8 @@ const _: () = {
 /// Largest payload of any frame other than a Raft message or a snapshot chunk. Such frames only
 /// hold short lists of numbers.
 pub(crate) const SMALL_FRAME_SIZE_BYTES_MAX: usize = 1 << 10;
-/// Maximum bytes held back per peer while the node waits for a write to its state directory.
-/// Further messages are dropped.
+/// While a node holds back its frames for a write to its state directory, it drops further messages
+/// to a peer once this many bytes are queued.
 pub(crate) const HELD_FRAMES_SIZE_BYTES_MAX: usize = 64 * 1024;
 /// Entry data of at least this size can be sent from the log's memory instead of being copied.
 pub(crate) const SHARED_DATA_SIZE_BYTES_MIN: usize = 2 << 10;
@@ -25,10 +25,10 @@ pub(crate) const ORPHANS_PER_REPORT_MAX: usize = 24;
 // An orphan takes at most 34 bytes, and the rest of a report with orphans less than 100.
 const _: () = assert!(ORPHANS_PER_REPORT_MAX * 34 + 100 <= SMALL_FRAME_SIZE_BYTES_MAX);
 const _: () = assert!(EARLIER_PROCESS_COUNT_MAX * 8 + 48 <= SMALL_FRAME_SIZE_BYTES_MAX);
-/// Payload size of a snapshot chunk.
+/// Payload size of the snapshot chunks that a node sends. The last chunk may be smaller.
 pub const CHUNK_SIZE_BYTES: usize = 256 << 10;
 /// Largest snapshot that a node accepts.
 pub(crate) const SNAPSHOT_SIZE_BYTES_MAX: u64 = 4 << 30;
 /// Maximum number of entries in one Raft message. A leader sends fewer, and decoding this many
-/// takes little more memory than the frame itself.
+/// takes only a few megabytes.
 pub(crate) const ENTRIES_PER_MESSAGE_MAX: usize = 65_536;

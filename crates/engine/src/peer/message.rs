@@ -78,13 +78,14 @@ pub struct Lineage {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Fitness {
     /// The member's estimated commit time: one disk sync plus the round trip to its nearest
-    /// majority. `None` if it cannot reach a majority.
+    /// majority. `None` if it has no measurements for a working majority.
     pub(crate) commit_microseconds: Option<u32>,
     pub(crate) connection_count: u32,
-    /// Whether the member has redirected clients since its last report.
+    /// Whether the member has redirected requests, or refused them as unavailable, since its last
+    /// periodic report.
     pub(crate) is_redirecting: bool,
-    /// Whether any redirected request was a release, renewal or withdrawal, which shows that its
-    /// client has reached a leader before.
+    /// Whether any redirected or refused request was a release, renewal or withdrawal, which shows
+    /// that its client has reached a leader before.
     pub(crate) redirects_holders: bool,
     /// Whether the member stepped down because no client could reach it, and has had no client
     /// since.
@@ -99,8 +100,8 @@ pub(crate) struct Fitness {
 /// What the other members have to know about a member.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct MemberReport {
-    /// The group id of the cluster. A report from another group is only used to decide which of the
-    /// two groups has to give way.
+    /// The group id of the cluster. A report from another group is used to decide which of the two
+    /// groups has to give way.
     pub(crate) group: u64,
     pub node: NodeId,
     /// The token floor with which the sender became a member. 0 before protocol version 5.
@@ -126,7 +127,7 @@ pub struct MemberReport {
     /// How well the sender would lead. Present in every report with a `question`, unless the sender
     /// runs release 0.1.2 or earlier.
     pub(crate) fitness: Option<Fitness>,
-    /// From the leader: the lease limit that the receiver must record in its state directory.
+    /// From the leader: the lease limit that a receiver of protocol version 4 must record on disk.
     pub(crate) lease_demand: Option<LeaseLimit>,
     /// To the leader: the lease limit that the sender confirms in response to `lease_demand`.
     pub(crate) lease_confirmation: Option<LeaseLimit>,
@@ -153,7 +154,8 @@ pub(crate) struct DrainReport {
     pub(crate) order: DrainOrder,
     /// Whether, at some point during this drain, the node had no locks and no pending log entries.
     pub(crate) was_idle: bool,
-    /// The node's Raft term. `None` if it runs release 0.1.2.
+    /// The node's Raft term. `None` if it runs release 0.1.2, and in the report that a draining
+    /// node sends when a link opens.
     pub(crate) term: Option<u64>,
     /// Asks the leader of `term` to issue the next order: `true` to drain, or `false` to cancel.
     pub(crate) requested: Option<bool>,
@@ -172,8 +174,8 @@ pub(crate) struct LeaseLimit {
     pub(crate) joined: u64,
 }
 
-/// A request without a client: the reply could not be delivered, or the connection ended before the
-/// request was decided.
+/// A request without a client, typically because the reply could not be delivered, or the
+/// connection ended before the request was decided.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Orphan {
     pub(crate) owner: Owner,

@@ -10,7 +10,7 @@ pub enum BusyLimit {
     Keys,
     /// The memory that locks may take.
     Memory,
-    /// Unanswered requests of one connection, or of all together.
+    /// Unanswered acquires of one connection, or of all together.
     Requests,
     /// Requests that wait for one key.
     Waiters,

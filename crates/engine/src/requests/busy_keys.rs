@@ -15,7 +15,7 @@ use ticketing_wire_codec::limits::{KEY_SIZE_BYTES_MAX, WAIT_SECONDS_MAX};
 /// The failed acquires of one key in one period.
 #[derive(Debug)]
 pub struct BusyKey {
-    /// Acquires that timed out while waiting.
+    /// Acquires that timed out while waiting, except those that asked for the maximum wait.
     pub timeout_count: u64,
     /// Acquires that found the queue full.
     pub refusal_count: u64,

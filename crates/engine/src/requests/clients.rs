@@ -1,9 +1,10 @@
-//! Remembers each client's address, name and application until its last grant has ended. Only the
-//! addresses are replicated and persisted.
+//! Remembers each client's address, name and application until its last grant has ended, memory
+//! permitting. Only the addresses are replicated and persisted.
 //!
 //! The lock table does not count grants per session, because that would slow down every request.
 //! Instead, each new session advances an incremental search through the table by a few steps. A
-//! disconnected client is forgotten once a complete search has not found it.
+//! disconnected client is forgotten once its session index has been reused, and a complete search
+//! has not found it.
 
 use super::rights::Rights;
 use crate::limits::CLIENT_SEARCH_STEP_COUNT;

@@ -35,8 +35,8 @@ pub(crate) struct HandOver {
     until: Instant,
     /// Whether the node will keep running after the hand-over, rather than stop.
     is_stepping_down: bool,
-    /// The waiters that the hand-over has removed. They are redirected once the next leader is
-    /// known.
+    /// The waiters that the hand-over has removed. Their redirects are held back, so that they can
+    /// name the next leader.
     waiters: BTreeMap<SessionId, Vec<RequestId>>,
 }
 
@@ -78,7 +78,8 @@ impl HandOver {
         }
     }
 
-    /// Records that this node has become the leader. If it is stopping, it starts to hand over.
+    /// Records that this node has become the leader. If it is stopping and hasn't tried a hand-over
+    /// yet, it starts one.
     pub(crate) fn record_leadership(&mut self) {
         if self.stage == Stage::Following {
             self.stage = Stage::Draining;
@@ -116,7 +117,7 @@ impl HandOver {
             (Stage::Choosing(until), Some(true)) if patience.is_none() || now >= until => {
                 Stage::Transferring
             }
-            // The chosen successor has crashed or does not respond; try another one.
+            // The transfer has failed or found no successor, so try again.
             (Stage::Transferring, _) if !is_transferring => Stage::Transferring,
             _ => return None,
         };

@@ -1,4 +1,4 @@
-//! Decides when a leader steps down automatically, and which node succeeds it in any hand-over.
+//! Decides when a leader steps down automatically, and ranks the successors for any hand-over.
 //!
 //! An unnecessary change of leader is worse than a late one, so the leader is judged by its best
 //! measurements, and followers by more pessimistic ones. Nothing here affects safety, because a
@@ -46,10 +46,11 @@ pub(crate) struct Policy {
     /// Each peer's latest periodic report, indexed by slot. Cleared when the link opens or closes.
     peers: [Option<Peer>; SLOT_COUNT_MAX],
     /// The slot of the last peer that was the leader, and the time until which hand-overs avoid it.
-    /// Set when that peer's leadership ends, and cleared when the link to it opens or closes.
+    /// Cleared when the link to it opens or closes.
     predecessor: Option<(u8, Instant)>,
 
-    /// How long followers have spent redirecting clients since a client last reached this leader.
+    /// How long followers have spent redirecting clients since a client last reached this leader,
+    /// or since [`Self::reset_elapsed`].
     unreachable_elapsed: Duration,
     /// For how long this leader has been clearly slower than a follower, without a break.
     slow_elapsed: Duration,
@@ -64,8 +65,8 @@ pub(crate) struct Policy {
     /// Until this time, the node won't take over from a slow leader. Set by an operator's
     /// `step-down`.
     declines_until: Instant,
-    /// Until this time, no leader in the cluster steps down for being slow. Set when this node does
-    /// so.
+    /// Set when this node steps down for being slow. Until this time it won't do so again, and its
+    /// reports ask other leaders not to either.
     was_slow_until: Instant,
     /// Counts automatic step-downs as they begin, whether or not a successor takes over.
     step_downs: StepDowns,
@@ -97,8 +98,7 @@ impl Policy {
         self.predecessor.take_if(|(predecessor, _)| *predecessor == slot);
     }
 
-    /// Records that the node in `slot` has just stopped leading, so that hand-overs avoid it for a
-    /// while.
+    /// Records that `slot` has been the leader until now, so that hand-overs avoid it for a while.
     pub(crate) fn record_predecessor(&mut self, slot: u8, now: Instant) {
         self.predecessor = Some((slot, now.after(PREDECESSOR_TIME)));
     }
@@ -251,8 +251,9 @@ impl Policy {
             ];
             let rank = merits.into_iter().fold(0, |rank, merit| 2 * rank + u64::from(merit));
 
-            // Break ties by connection count. Even one missing connection may be a client that
-            // can't reach that node, and would lose its long holds.
+            // Among equal ranks, prefer the node with the most client connections. A node with even
+            // one fewer may be unreachable for some client, which would lose its long holds if that
+            // node became the leader.
             let tie_break = fitness.map_or(most, |fitness| fitness.connection_count);
             (!self.excluded[slot]).then_some((rank << u32::BITS) | u64::from(tie_break))
         })

@@ -1,5 +1,5 @@
-//! Tracks the requests that a leader has admitted but not yet answered. Each gets exactly one
-//! reply, no matter how the leadership ends.
+//! Tracks the requests that a leader has admitted but not yet answered. Unless its connection
+//! closes first, each gets exactly one reply, no matter how the leadership ends.
 //!
 //! Requests are applied in the order in which they were admitted, so one FIFO queue can track them
 //! all. Only acquires that then have to wait for a key move to a map.
@@ -44,7 +44,7 @@ struct Request {
 struct Counts {
     /// The number of requests, indexed by [`Kind`].
     undecided: [u32; 2],
-    /// How many sessions with this index were removed.
+    /// Incremented by each call to [`Unanswered::remove_session`] for this session index.
     generation: u32,
 }
 

@@ -12,7 +12,7 @@ use ticketing_lock_core::limits::SET_KEY_COUNT_MAX;
 use ticketing_lock_core::{Command, Owner, SessionId, TableLimits};
 
 const VERSION: u8 = 1;
-/// Keys are copied in pieces of this fixed size, which avoids a call to `memcpy`.
+/// Keys at least this long are copied in pieces of this size, which avoids a call to `memcpy`.
 const KEY_PIECE_SIZE_BYTES: usize = 16;
 /// The encoded size of the smallest renewal, whose key has one byte.
 const RENEWAL_SIZE_BYTES_MIN: usize = 28;
@@ -212,7 +212,7 @@ impl Batch {
         }
     }
 
-    /// Appends a key in fixed-size pieces, the last of which may overlap the one before.
+    /// Appends a key. A long key is copied in fixed-size pieces, of which the last two may overlap.
     #[cfg_attr(not(debug_assertions), inline(always))]
     fn key(&mut self, key: &[u8]) {
         let Some(last) = key.last_chunk::<KEY_PIECE_SIZE_BYTES>() else {

@@ -10,11 +10,12 @@ use ticketing_raft_log::{Membership, NodeId};
 
 /// The version with which every cluster begins.
 pub(crate) const VERSION_FIRST: u16 = 1;
-/// From this version on, acquires can be withdrawn, the log has the addresses of clients, and state
-/// directories record leases. Versions 2 and 3 were never released, and count as the first.
+/// From this version on, acquires can be withdrawn, and the log has the addresses of clients. Nodes
+/// of exactly this version record lease lengths on disk. Versions 2 and 3 were never released, and
+/// count as the first.
 pub(crate) const VERSION_WITHDRAWALS: u16 = 4;
-/// From this version on, every state directory has a log, and each new leader raises the token
-/// floor to its clock.
+/// From this version on, members keep their logs in their state directories, and each new leader
+/// raises the token floor to its clock.
 pub(crate) const VERSION_DURABLE: u16 = 5;
 /// From this version on, an acquire carries its enqueue time (`since`). In earlier versions, queue
 /// position hints have no effect.
@@ -28,8 +29,9 @@ pub(crate) struct Versions {
     own: u16,
     /// The process at the other end of the link to each slot.
     linked: Vec<Option<PeerProcess>>,
-    /// The version of each member that has sent a message. It can't go down, because an older
-    /// version never resumes a member.
+    /// The members' versions, recorded from their Raft messages while this node leads a cluster on
+    /// an older version than its own. They can't go down, because an older version never resumes a
+    /// member.
     nodes: BTreeMap<NodeId, u16>,
 }
 
@@ -70,7 +72,7 @@ impl Versions {
         }
     }
 
-    /// The newest version that all members know.
+    /// The newest version that all members know, assuming version 1 where none is recorded.
     pub(crate) fn common(&self, own: NodeId, members: &Membership) -> u16 {
         let all = members.voters.iter().chain(&members.outgoing).chain(&members.learners);
         let others = all.filter(|node| **node != own);

@@ -4,7 +4,7 @@
 //! Bootstrapping takes two phases, coordinated by the process in slot 0. It asks all others to
 //! promise a round, and commits the round once all have promised. A process keeps only its latest
 //! promise, and a member promises nothing, so at most one round can complete. The number of that
-//! round becomes the group id, which every message of the cluster carries.
+//! round becomes the group id, which every Raft message and report carries.
 //!
 //! A process that promised a round may have missed its commit. The others may then have formed a
 //! cluster and lost its state. So the process refuses a round from another coordinator if a
@@ -34,7 +34,7 @@ use ticketing_raft_log::NodeId;
 
 /// The slot whose process coordinates the bootstrap.
 const COORDINATOR_SLOT: u8 = 0;
-/// The generation of every slot's first process.
+/// The generation in the node id of every founder.
 const FIRST_GENERATION: u32 = 1;
 /// A coordinator's round numbers differ by multiples of this, so the remainder identifies the
 /// coordinator. With a state directory, that also holds across its restarts.
@@ -50,15 +50,15 @@ pub(crate) enum Action {
     Join { group: u64, node: NodeId, token_floor: u64 },
     /// Record this promise in the state directory, before any further message is sent.
     Record { promise: Promise, permit: Option<Permit> },
-    /// Exit: another process has taken over the slot.
+    /// Exit, because a peer has said that this process is no longer a member.
     Removed,
     /// Send the message to the slot.
     Send(u8, PeerMessage),
 }
 
 /// The process that this node trusts for a slot: the one that it reaches at the slot's configured
-/// address or, without such a link, the latest one that connected. Messages from any other process
-/// that claims the slot are ignored.
+/// address or, without such a link, the latest one to make contact. [`Bootstrap::receive`] ignores
+/// any other process that claims the slot.
 #[derive(Clone, Copy, Debug)]
 #[cfg_attr(test, derive(Hash))]
 struct Peer {

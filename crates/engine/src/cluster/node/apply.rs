@@ -124,7 +124,7 @@ impl Node {
         }
     }
 
-    /// Marks a request as answered. Returns `false` if it was already removed, because its
+    /// Marks a request as answered. Returns `false` if no reply is owed, for example because its
     /// connection closed or this node lost the leadership.
     #[cfg_attr(not(debug_assertions), inline(always))]
     fn take_request(&mut self, sessions: &mut Sessions, owner: Owner, answered: Answered) -> bool {

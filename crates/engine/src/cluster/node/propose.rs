@@ -55,7 +55,7 @@ impl Locks for Node {
         let Some(log) = &self.log else { return refused(ErrorCode::NotActive) };
 
         match log.role() {
-            // No successor took over in time, and the node is stopping anyway.
+            // The hand-over found no successor in time, or this node was elected again afterwards.
             Role::Leader if self.is_leader() && self.hand_over.stage() == Stage::Done => {
                 refused(ErrorCode::NotActive)
             }
@@ -166,8 +166,8 @@ impl Locks for Node {
         Admission::Never(if is_coming { ErrorCode::NotActive } else { ErrorCode::BadKey })
     }
 
-    /// Queues a renewal, which is answered only once its entry is applied. This node may have been
-    /// deposed without knowing it, and an earlier reply could overtake pending grants.
+    /// Queues a renewal, which is answered only once its entry is applied. An immediate reply could
+    /// overtake pending grants, or come from a leader that doesn't know it has been deposed.
     fn renew(
         &mut self,
         _: &mut Sessions,
@@ -311,8 +311,8 @@ impl Node {
             && !self.awaits_lease_confirmations()
     }
 
-    /// Proposes the expiries and timeouts that are due. They take effect once a majority has
-    /// recorded them.
+    /// Queues a bounded number of the expiries and timeouts that are due. They take effect once a
+    /// majority has recorded them.
     fn propose_due(&mut self, now: Instant) {
         for _ in 0..DUE_COUNT_PER_TURN_MAX {
             if !self.may_propose_due() {

@@ -58,7 +58,7 @@ impl Bootstrap {
         needs.flatten().max().filter(|seconds| is_held_up && *seconds > 0)
     }
 
-    /// Whether the state directory has locks that this process cannot use.
+    /// Whether the state directory belongs to another slot, so that any locks in it are unusable.
     pub(crate) fn has_unused_locks(&self) -> bool {
         self.history.next_epoch_from == NEVER
     }
