@@ -1,4 +1,5 @@
-//! The server fingerprints that are part of each handshake proof. Protocol, "Connection".
+//! The server fingerprints that are part of each handshake proof.
+//! See "Connection" in the client protocol.
 
 use ring::digest::{SHA256, digest};
 

@@ -1,6 +1,6 @@
 //! Limits on tokens, token files and PEM files.
 
-/// Minimum size of a token. Protocol, "Connection".
+/// Minimum size of a token. See "Connection" in the client protocol.
 pub const TOKEN_SIZE_BYTES_MIN: usize = 16;
 /// Maximum size of a token.
 pub const TOKEN_SIZE_BYTES_MAX: usize = 4096;

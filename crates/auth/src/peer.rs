@@ -1,4 +1,4 @@
-//! Mutual authentication of cluster nodes. Cluster protocol, "Handshake".
+//! Mutual authentication of cluster nodes. See "Handshake" in the cluster protocol.
 
 use crate::error::TokenError;
 use crate::token_list::{TokenForms, TokenList};

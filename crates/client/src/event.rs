@@ -1,4 +1,4 @@
-//! The events that a broker reports to its listener. BEHAVIOUR.md, "Events".
+//! The events that a broker reports to its listener. See "Events" in `clients/BEHAVIOUR.md`.
 
 use crate::config::keys::Keys;
 use crate::error::Error;

@@ -1,4 +1,4 @@
-//! Limits and durations of the client. BEHAVIOUR.md, "Settings" and "Time".
+//! Limits and durations of the client. See "Settings" and "Time" in `clients/BEHAVIOUR.md`.
 
 use std::time::Duration;
 use ticketing_wire_codec::limits::REQUEST_SIZE_BYTES_MAX;
@@ -37,7 +37,7 @@ pub(crate) const CONNECT_STAGGER: Duration = Duration::from_millis(250);
 pub(crate) const STEP_SLOW: Duration = Duration::from_millis(250);
 /// Timeout for a TCP connect to one IP address.
 pub(crate) const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
-/// Timeout for the TLS and protocol handshakes together. Protocol, "Connection".
+/// Timeout for the TLS and protocol handshakes together. See "Connection" in the client protocol.
 pub(crate) const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
 /// Initial reconnect back-off, before jitter.
 pub(crate) const BACKOFF_MIN: Duration = Duration::from_millis(100);

@@ -1,5 +1,5 @@
 //! The frame in which a client sends its name. It is encoded as a release (`R`) whose key begins
-//! with a line feed. Protocol, "Name the client".
+//! with a line feed. See "Name the client" in the client protocol.
 
 use crate::error::ErrorCode;
 use crate::head::Head;

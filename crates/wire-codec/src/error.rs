@@ -6,7 +6,7 @@ use core::fmt;
 macro_rules! error_codes {
     ($($(#[$doc:meta])* $name:ident = $code:literal, $kinds:literal, $text:literal;)*) => {
         /// Codes of an `E` reply. The refused request holds nothing and has released nothing.
-        /// Protocol, "Reply frames".
+        /// See "Reply frames" and "Error codes" in the client protocol.
         #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
         #[repr(u8)]
         pub enum ErrorCode { $($(#[$doc])* $name = $code,)* }
@@ -64,7 +64,8 @@ impl ErrorCode {
     }
 }
 
-/// An invalid request frame. The server closes the connection. Protocol, "What ends a connection".
+/// An invalid request frame. The server closes the connection.
+/// See "What ends a connection" in the client protocol.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum RequestFault {
     /// The body length is outside the opcode's range.
@@ -77,7 +78,7 @@ pub enum RequestFault {
     UnknownOpcode,
 }
 
-/// An invalid reply. The client closes the connection. Protocol, "Reply frames".
+/// An invalid reply. The client closes the connection. See "Reply frames" in the client protocol.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ReplyFault {
     /// The body length is wrong for the opcode.
@@ -96,7 +97,8 @@ pub enum ReplyFault {
     UnknownOpcode,
 }
 
-/// An invalid server hello. The client closes the connection. Protocol, "Connection".
+/// An invalid server hello. The client closes the connection.
+/// See "Connection" in the client protocol.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum HelloFault {
     /// The magic bytes are wrong, so the peer doesn't speak Ticketing's client protocol.

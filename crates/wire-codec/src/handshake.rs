@@ -1,5 +1,5 @@
 //! The handshake: the server's hello, the message that the client signs to authenticate, and the
-//! server's result byte. Protocol, "Connection".
+//! server's result byte. See "Connection" in the client protocol.
 
 use crate::error::HelloFault;
 use crate::id::Slot;

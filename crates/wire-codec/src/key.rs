@@ -1,4 +1,4 @@
-//! Validation of keys and key sets. Protocol, "Request frames".
+//! Validation of keys and key sets. See "Request frames" in the client protocol.
 
 use crate::error::ErrorCode;
 use crate::limits::{KEY_SIZE_BYTES_MAX, KEY_SIZE_BYTES_MIN, SET_KEY_COUNT_MAX, SET_KEY_COUNT_MIN};

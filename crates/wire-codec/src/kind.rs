@@ -1,4 +1,4 @@
-//! The kinds of requests and their opcodes. Protocol, "Request frames".
+//! The kinds of requests and their opcodes. See "Request frames" in the client protocol.
 
 use crate::limits::{
     ACQUIRE_BODY_SIZE_BYTES_MAX, ACQUIRE_FIXED_SIZE_BYTES, ACQUIRE_SET_BODY_SIZE_BYTES_MAX,

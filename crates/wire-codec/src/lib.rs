@@ -2,7 +2,8 @@
 //!
 //! Decoded frames borrow from the input. The codec does not allocate and does no I/O. Decoding
 //! never panics: any input yields a frame, [`Step::Incomplete`] or an error. The protocol is
-//! specified on the handbook's *Client protocol* page; comments refer to its sections.
+//! specified on the handbook's *Client protocol* page (`docs/src/protocol-client.md`). Comments
+//! cite its sections by title, such as "Request frames".
 //!
 //! ```
 //! use ticketing_wire_codec::{Keys, Operation, RequestId, Step, decode_request, encode_acquire};

@@ -1,4 +1,4 @@
-//! Sizes and limits of the protocol. Protocol, "Request frames".
+//! Sizes and limits of the protocol. See "Request frames" in the client protocol.
 
 /// Size of a frame header: opcode u8, body length u16.
 pub const HEAD_SIZE_BYTES: usize = 3;

@@ -1,5 +1,5 @@
 //! The queue position hint that a client sends before it retries an acquire. It is encoded as a
-//! release (`R`) whose key begins with a space. Protocol, "Keep a place in line".
+//! release (`R`) whose key begins with a space. See "Keep a place in line" in the client protocol.
 
 use crate::head::Head;
 use crate::id::RequestId;

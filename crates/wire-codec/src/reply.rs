@@ -1,4 +1,4 @@
-//! Reply frames. Protocol, "Reply frames".
+//! Reply frames. See "Reply frames" in the client protocol.
 
 use crate::Step;
 use crate::error::{ErrorCode, ReplyFault};

@@ -1,4 +1,4 @@
-//! Request frames: `A`, `R`, `S`, `G`. Protocol, "Request frames".
+//! Request frames: `A`, `R`, `S`, `G`. See "Request frames" in the client protocol.
 
 use crate::Step;
 use crate::error::{ErrorCode, RequestFault};
@@ -136,14 +136,14 @@ fn decode_body(kind: RequestKind, body: &[u8]) -> Result<RequestFrame<'_>, Reque
             let wait_seconds = reader.u8().ok_or(short)?;
             let lease_seconds = reader.u8().ok_or(short)?;
             let keys = decode_keys(kind, &mut reader)?;
-            // Protocol, "Order of checks": keys before lease.
+            // Check the keys before the lease. See "Order of checks" in the client protocol.
             check_keys(keys)
                 .and_then(|()| check_lease(lease_seconds))
                 .map(|()| Operation::Acquire { wait_seconds, lease_seconds, keys })
         } else {
             let token = Token::new(reader.u64().ok_or(short)?);
             let keys = decode_keys(kind, &mut reader)?;
-            // Protocol, "Order of checks": token before keys.
+            // Check the token before the keys. See "Order of checks" in the client protocol.
             token
                 .ok_or(ErrorCode::BadToken)
                 .and_then(|token| check_keys(keys).map(|()| Operation::Release { token, keys }))

@@ -1,5 +1,5 @@
 //! The frame that renews a lease. It is encoded as a set release (`G`) whose first key is a single
-//! space. Protocol, "Restart a lease".
+//! space. See "Restart a lease" in the client protocol.
 
 use crate::error::ErrorCode;
 use crate::head::Head;

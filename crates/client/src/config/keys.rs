@@ -9,7 +9,8 @@ use ticketing_wire_codec::{check_key, check_key_set};
 /// One key, or a set in wire order.
 #[derive(Clone)]
 pub(crate) enum Keys {
-    /// A single key, or a set with only one distinct key. Protocol, "Request frames".
+    /// A single key, or a set with only one distinct key.
+    /// See "Request frames" in the client protocol.
     One(Arc<str>),
     Set(Arc<[Box<str>]>),
 }

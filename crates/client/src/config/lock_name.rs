@@ -1,4 +1,5 @@
-//! Turns any name into a key, as the adapters of other clients do. BEHAVIOUR.md, "Adapters".
+//! Turns any name into a key, as the adapters of other clients do.
+//! See "Adapters" in `clients/BEHAVIOUR.md`.
 
 use crate::error::Error;
 use ring::digest::{SHA256, SHA256_OUTPUT_LEN, digest};

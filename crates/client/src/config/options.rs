@@ -44,7 +44,8 @@ pub(crate) enum WaitKind {
     /// The wait is 0, and every attempt sends 0.
     Immediate,
     Plain,
-    /// The request is resent each time it times out, until `wait_max`. BEHAVIOUR.md, "Long waits".
+    /// The request is resent each time it times out, until `wait_max`.
+    /// See "Long waits" in `clients/BEHAVIOUR.md`.
     Long,
 }
 

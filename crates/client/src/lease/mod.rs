@@ -1,4 +1,4 @@
-//! The time until which a holder may rely on its lock. BEHAVIOUR.md, "Lease".
+//! The time until which a holder may rely on its lock. See "Lease" in `clients/BEHAVIOUR.md`.
 
 pub(crate) mod hold;
 pub(crate) mod span;

@@ -1,4 +1,5 @@
-//! A time span that keeps elapsing while the machine is suspended. BEHAVIOUR.md, "Suspension".
+//! A time span that keeps elapsing while the machine is suspended.
+//! See "Suspension" under "Lease" in `clients/BEHAVIOUR.md`.
 
 use crate::limits::SUSPENSION_MIN;
 use crate::time::clock::{Instant, Moment};

@@ -1,5 +1,5 @@
-//! Tracks how long a call has gone without a server queueing its request. BEHAVIOUR.md,
-//! "A long wait that no server takes".
+//! Tracks how long a call has gone without a server queueing its request.
+//! See "A long wait that no server takes" in `clients/BEHAVIOUR.md`.
 
 use crate::limits::TAKEN_AFTER;
 use crate::time::clock::Instant;

@@ -3,7 +3,8 @@
 
 use std::io;
 
-/// Selects one of the two log files, which are used in turn, and its snapshot file.
+/// Selects one of the two pairs of files that a node uses in turn. Each pair consists of a log file
+/// and a snapshot file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Side {
     First,

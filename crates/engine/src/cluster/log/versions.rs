@@ -1,4 +1,5 @@
-//! The version of the cluster protocol that all members know. Cluster protocol, "Versions".
+//! The version of the cluster protocol that all members know.
+//! See "Versions" in the cluster protocol.
 //!
 //! Old replicas ignore operations that they do not know, and their state would differ from then on.
 //! So a leader writes an operation of a newer version only after the log contains the agreement on

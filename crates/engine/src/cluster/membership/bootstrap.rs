@@ -1,5 +1,5 @@
 //! How a process becomes a member: all nodes bootstrap the cluster together, once; later processes
-//! join it. Cluster protocol, "Membership".
+//! join it. See "Membership" in the cluster protocol.
 //!
 //! Bootstrapping takes two phases, coordinated by the process in slot 0. It asks all others to
 //! promise a round, and commits the round once all have promised. A process keeps only its latest

@@ -77,9 +77,10 @@ impl Locks for Node {
         reply: Reply,
         now: Instant,
     ) {
-        // Only count redirects while the cluster is granting locks, because a client that gets
-        // `NotActive` from the leader tries the followers next. This can also happen in a drain, as
-        // leaders up to release 0.1.5 don't announce themselves again (`L`) after the refusal.
+        // Repeated redirects suggest that a client can't reach the leader. But while the leader
+        // drains or waits for old leases to end, it answers `NotActive`, so even clients that reach
+        // it try the followers next. Don't count those redirects. (A draining leader keeps its
+        // clients by announcing itself after each refusal, but releases up to 0.1.5 don't.)
         let is_granting = !self.drain.is_on() && !self.replica.has_old_leases();
         if is_granting && let Reply::Moved { leader: Some(leader), .. } = reply {
             self.redirects.record(session, leader.get(), Holders::new(sessions, None), now);
