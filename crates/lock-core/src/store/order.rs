@@ -1,10 +1,11 @@
 //! Keeps waiters ordered by enqueue time (`since`), then by arrival. All queues use the same order,
 //! so two multi-key requests can never wait for each other.
 //!
-//! Nearly every new request has the latest enqueue time, and stays at the end of its queues. The
-//! others find their position through a [search tree](super::search_tree). A queue's tree is built
-//! lazily, and only covers as much of the front of the queue as searches have needed. So each
-//! waiter is inserted at most once, and a queue that only grows at its end needs no tree.
+//! Nearly every new request has the latest enqueue time, and stays at the end of its queues. A
+//! waiter that belongs further ahead finds its position through a
+//! [search tree](super::search_tree). A queue's tree is built lazily, and only covers as much of
+//! the front of the queue as searches have needed. So each waiter is inserted at most once, and a
+//! queue that only grows at its end needs no tree.
 
 use super::arrivals::Arrivals;
 use super::keys::Keys;

@@ -10,8 +10,8 @@ use super::keys::WARMED_KEY_COUNT;
 use super::node::{NIL, Nodes, OWNER, State};
 use crate::command::Owner;
 
-/// Request ids that differ only in this many low bits map to neighbouring buckets. Clients use
-/// sequential ids, so this reduces cache misses in a large table.
+/// A session's request ids that differ only in this many low bits map to neighbouring buckets.
+/// Clients use sequential ids, so this reduces cache misses in a large table.
 const NEIGHBOUR_BITS: u32 = 5;
 /// Mixed into the seed, so that the hash doesn't multiply by 0 when a test uses an all-zero seed.
 const GOLDEN_RATIO: u64 = 0x9e37_79b9_7f4a_7c15;
@@ -43,8 +43,8 @@ impl Hasher {
 #[derive(Debug)]
 pub(crate) struct Owners {
     hasher: Hasher,
-    /// Contains the proxy node of every waiter, and all but the [most recent](super::recent)
-    /// grants.
+    /// Contains the proxy node of every waiter, and the grants. [Recent grants](super::recent) may
+    /// not have been added yet.
     buckets: Buckets,
     count: usize,
 }
@@ -84,7 +84,8 @@ impl Owners {
         nodes.push_back::<OWNER>(self.first_mut(nodes.get(index).owner), index);
     }
 
-    /// Prefetches the memory needed to add entries for these owners, like [`Keys::warm`].
+    /// Prefetches the memory needed to add entries for the first [`WARMED_KEY_COUNT`] owners, like
+    /// [`Keys::warm`].
     ///
     /// [`Keys::warm`]: super::keys::Keys::warm
     pub(crate) fn warm(&self, nodes: &Nodes, owners: impl Iterator<Item = Owner>) {
@@ -127,7 +128,7 @@ impl Owners {
         (at != NIL).then_some(at)
     }
 
-    /// Returns the owner's grant with this token, searching from newest to oldest.
+    /// Returns the owner's indexed grant with this token, searching from newest to oldest.
     pub(crate) fn grant(&self, nodes: &Nodes, owner: Owner, token: u64) -> Option<u32> {
         let first = self.buckets.first(self.hasher.hash(owner));
         let is_match = |index: u32| {

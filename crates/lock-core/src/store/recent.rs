@@ -1,5 +1,5 @@
-//! A ring buffer that finds the most recent grants by token. Most locks are released quickly, so
-//! their release doesn't have to hash the key, and they never enter the
+//! A ring buffer that finds the most recent grants by token. Most locks are released while they are
+//! still in this buffer, which usually saves hashing the key and adding the grant to the
 //! [owner index](super::owners).
 
 use alloc::boxed::Box;
@@ -25,7 +25,8 @@ impl RecentGrants {
         Self { grants: Box::new([NIL; _]), oldest: 0, count: 0 }
     }
 
-    /// Adds the newest grant. Any grants that this evicts are passed to `index`, oldest first.
+    /// Adds the newest grant. Calls `index` for each grant that this evicts, oldest first, so that
+    /// the caller can add it to the owner index.
     #[inline(always)]
     pub(crate) fn add(&mut self, token: u64, grant: u32, mut index: impl FnMut(u32)) {
         if token.wrapping_sub(self.oldest) != self.count {

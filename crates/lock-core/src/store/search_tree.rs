@@ -7,7 +7,8 @@
 
 use super::node::{NIL, Nodes, Side};
 
-/// The fractional part of the golden ratio: odd, with evenly spread bits.
+/// The multiplier of the priority hash: 2^64 divided by the golden ratio. It is odd, and its bits
+/// are evenly spread.
 const MULTIPLIER: u64 = 0x9e37_79b9_7f4a_7c15;
 
 /// Operations on the per-queue search trees. Holds only the secret key for their priorities.

@@ -2,7 +2,8 @@
 //!
 //! Time never goes back, so timers of equal length end in the order in which they started. Each
 //! ring is therefore sorted by deadline, and starting, stopping and expiring a timer take constant
-//! time. A ring's cursor separates the members that were already polled from those that were not.
+//! time. A ring's cursor points to its first *pending* timer. Those before it have been *polled*:
+//! reported as due, but not yet stopped.
 //!
 //! The rings of waiters are also sorted by arrival number, and those of grants by token. A renewal
 //! would break that order, so long holds have separate rings.
@@ -13,8 +14,8 @@ use alloc::vec::Vec;
 use super::node::{NIL, Nodes, State, TIMER};
 use crate::time::Instant;
 
-/// There is one timer class for each kind of timer and duration in seconds: 0–255 for leases,
-/// 256–511 for waits, and 512–767 for the leases of long holds.
+/// Number of timer classes: one for each kind of timer and duration in seconds. Classes 0–255 are
+/// for leases, 256–511 for waits, and 512–767 for the leases of long holds.
 const CLASS_COUNT: usize = 768;
 const WAIT_CLASS: usize = 256;
 const HOLD_CLASS: usize = 512;
@@ -35,8 +36,8 @@ pub(crate) struct Timers {
     classes: Box<[Class; CLASS_COUNT]>,
     /// Bit set of the classes that have a pending timer, meaning that their cursor isn't [`NIL`].
     armed: [u64; CLASS_COUNT / 64],
-    /// A lower bound on all pending deadlines. `due` makes it exact if this time has been reached
-    /// and no timer has expired.
+    /// A lower bound on all pending deadlines. If [`Self::due`] finds that the bound has passed but
+    /// no timer is due, it raises the bound to the earliest pending deadline.
     deadline_min: Instant,
 }
 
@@ -82,9 +83,9 @@ impl Timers {
 
     /// Brings forward the deadline of `index`, which must be the most recently started timer.
     ///
-    /// Returns `false` if `deadline` is after the timer's current deadline, or before that of an
-    /// older timer with the same duration. Long holds are exempt from the second check, so the
-    /// caller must call [`Self::sort_holds`] afterwards.
+    /// Returns `false` if `deadline` is after the timer's current deadline, or before that of the
+    /// previous timer in its ring. Long holds are exempt from the second check, so the caller must
+    /// call [`Self::sort_holds`] afterwards.
     pub(crate) fn shorten_last(
         &mut self,
         nodes: &mut Nodes,
@@ -163,7 +164,7 @@ impl Timers {
         self.advance_cursor(nodes, class);
     }
 
-    /// Makes all polled timers pending again.
+    /// Undoes [`Self::mark_polled`] for all timers, so that [`Self::due`] returns them again.
     pub(crate) fn rearm(&mut self, nodes: &Nodes) {
         for class in 0..CLASS_COUNT {
             self.set_cursor(nodes, class, self.classes[class].first);
@@ -253,7 +254,7 @@ impl Timers {
         found
     }
 
-    /// Panics unless every ring is sorted and complete. Returns the number of timers.
+    /// Panics unless every ring is sorted and has a valid cursor. Returns the number of timers.
     pub(crate) fn check_invariants(&self, nodes: &Nodes) -> u32 {
         let mut count = 0;
         for (class, ring) in self.classes.iter().enumerate() {

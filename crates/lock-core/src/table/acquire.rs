@@ -9,8 +9,8 @@ use crate::limits::{
 use crate::store::node::{NIL, Node};
 
 impl LockTable {
-    /// Whether an acquire would time out at once, or be refused because a queue or the table is
-    /// full. Doesn't validate the keys or check the memory limit.
+    /// Whether an acquire would time out at once, or be refused with [`RefusedReason::Waiters`] or
+    /// [`RefusedReason::Capacity`]. Doesn't validate the keys or check the memory limit.
     pub fn refuses(&self, wait_seconds: u8, keys: &[&[u8]]) -> bool {
         let mut found_count = 0;
         for key in keys {
@@ -175,7 +175,7 @@ impl LockTable {
         if has_room { Ok(()) } else { Err(AdmitError::Refused(RefusedReason::Memory)) }
     }
 
-    /// Grants a request that is in the queues of its keys.
+    /// Grants a request that is first in the queue of each of its keys.
     pub(super) fn grant(&mut self, index: u32, events: &mut impl EventSink) {
         let token = self.begin_holding(index);
         let Node { owner, key_count, lease_seconds, .. } = *self.store.nodes().get(index);
@@ -226,7 +226,8 @@ pub(super) enum AdmitError {
     WouldWait,
 }
 
-/// Whether the keys are one key or a set in strictly ascending order, each of a valid size.
+/// Whether there are 1 to [`SET_KEY_COUNT_MAX`] keys, in strictly ascending order and each of a
+/// valid size.
 pub(super) fn are_well_formed(keys: &[&[u8]]) -> bool {
     (1..=SET_KEY_COUNT_MAX).contains(&keys.len())
         && keys.iter().all(|key| is_well_formed(key))

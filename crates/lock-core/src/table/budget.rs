@@ -1,16 +1,18 @@
 //! Reserves memory for future requests.
 //!
 //! The pools are grown in advance, before an acquire or a grant's first renewal needs the space. So
-//! a request can be refused before memory runs out, and a release never needs more memory.
+//! a request can be refused before memory runs out, and a release never has to grow a pool.
 
 use super::shrink::Shrinking;
 use crate::store::Store;
 use crate::time::Instant;
 
-/// The usual minimum number of keys to reserve capacity for, so that it rarely needs checking.
+/// Capacity is normally reserved for at least this many keys at a time, so that most requests don't
+/// have to check the pools.
 const KEY_COUNT_MIN: usize = 64;
-/// Capacity is rechecked after at most this many keys, unless more were reserved at once. Each
-/// check adds the hash buckets for the next keys, so this limit bounds how long a check takes.
+/// Maximum number of keys that can be requested between two checks of the pools' capacity, unless a
+/// caller reserves more at once. Each check adds hash buckets for those keys, so this limit keeps
+/// the checks short.
 const KEY_COUNT_PER_CHECK: usize = 256;
 
 /// Decides when the memory of a store grows and shrinks.
@@ -35,8 +37,8 @@ impl Budget {
         self.memory_left = bytes;
     }
 
-    /// Limits speculative reservations to `request_count` more requests. An explicit reservation
-    /// can still be larger.
+    /// Sets how many requests remain to be restored from a snapshot. If that is less than
+    /// [`KEY_COUNT_MIN`], it becomes the minimum size of a reservation instead.
     pub(super) const fn expect_at_most(&mut self, request_count: usize) {
         self.expected_count = request_count;
     }
@@ -86,8 +88,8 @@ impl Budget {
         store.grow_buckets(self.room, bytes_left);
     }
 
-    /// Allocates the array for long holds if the memory limit allows. Returns whether it now
-    /// exists.
+    /// Tries to allocate the array for long holds within the memory limit. Returns whether the
+    /// array now exists.
     pub(super) fn reserve_long_holds(&mut self, store: &mut Store) -> bool {
         if !store.has_room_for_holds() {
             let mut bytes_left = self.memory_left.unwrap_or(usize::MAX);
@@ -102,7 +104,8 @@ impl Budget {
         self.room = 0;
     }
 
-    /// Starts shrinking if enough memory is unused. See [`Shrinking::review`].
+    /// Starts shrinking if enough memory has been unused for a while. The delay is skipped if the
+    /// store is larger than `bytes_left`. See [`Shrinking::review`].
     pub(super) fn review(&mut self, store: &Store, bytes_left: usize, now: Instant) {
         self.shrinking.review(store, store.size_bytes() > bytes_left, now);
     }

@@ -157,8 +157,8 @@ impl LockTable {
         }
     }
 
-    /// Times out a waiter and reports the contention. For a multi-key request, reports the longest
-    /// queue in which another request is ahead of it.
+    /// Times out a waiter, and reports the key that blocked it to [`EventSink::contended`]. If
+    /// several keys blocked it, reports the one with the longest queue.
     pub(super) fn expire_wait(&mut self, waiter: u32, events: &mut impl EventSink) {
         let nodes = self.store.nodes();
         let keys = self.store.keys();
@@ -187,8 +187,9 @@ impl LockTable {
     /// Drops at most `count_max` of the session's waiters, and returns whether there may be more.
     /// Only for a table that isn't replicated.
     ///
-    /// This never grants a lock to the session. Waiters are dropped newest first, except that a
-    /// waiter that blocks another of the same session is dropped after the one that it blocks.
+    /// This never grants a lock to the session. Waiters are dropped newest first, with one
+    /// exception: if dropping a waiter would put another of the session's waiters at the head of a
+    /// queue, that other waiter is dropped first.
     pub fn drop_newest_waiters(
         &mut self,
         session: SessionId,
@@ -199,8 +200,8 @@ impl LockTable {
         self.advance_clock(now);
         for _ in 0..count_max {
             let Some(waiter) = self.store.newest_waiter(session) else { return false };
-            // Each waiter is promoted at most once, because waiters can't block each other in a
-            // cycle.
+            // If dropping this waiter could grant another of the same session, drop that one first.
+            // No waiter is moved up twice, because waiters can't block each other in a cycle.
             if !self.store.promote_own_successor(waiter) {
                 self.drop_waiter(waiter, events);
             }
@@ -260,8 +261,8 @@ impl LockTable {
         }
     }
 
-    /// Called when `link` has become the head of a queue. Grants its request if that is now first
-    /// in all its queues.
+    /// Called when `link` has become the head of a queue. Grants its request if that is
+    /// [grantable](Self::is_grantable) and isn't about to be dropped.
     fn try_grant(&mut self, link: u32, events: &mut impl EventSink) {
         let request = self.store.nodes().request_of(link);
         if self.store.nodes().get(request).state == State::Waiting && self.is_grantable(request) {
