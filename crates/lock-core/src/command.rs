@@ -37,7 +37,7 @@ impl SessionId {
 pub struct Owner {
     /// The session that sent the request.
     pub session: SessionId,
-    /// The request id. The table attaches no meaning to it.
+    /// The id of the request within its session. [`Command::Reclaim`] treats 0 as a wildcard.
     pub request_id: u64,
 }
 
@@ -57,8 +57,8 @@ pub struct TableLimits {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[allow(missing_docs, reason = "the names of the other fields explain them")]
 pub enum Command<'a> {
-    /// Acquires all keys or none. Unless it is refused, the request is granted or queued. With a
-    /// wait of 0, it times out at once if any of its keys is held or waited for.
+    /// Acquires all keys or none. The request is granted, queued or refused, except that with a
+    /// wait of 0 it times out at once if any of its keys is held or waited for.
     Acquire {
         owner: Owner,
         /// How long the request may wait in the queue. With 0, it is never queued.
@@ -67,14 +67,14 @@ pub enum Command<'a> {
         /// [`LEASE_SECONDS_MAX`](crate::limits::LEASE_SECONDS_MAX).
         lease_seconds: u8,
         keys: &'a [&'a [u8]],
-        /// The enqueue time: when the client first sent the request. Waiters are ordered by this
+        /// The enqueue time, from which the request counts as waiting. Waiters are ordered by this
         /// value, then by arrival. An early time never displaces a holder, and the value is ignored
         /// if `wait_seconds` is 0.
         since: u64,
     },
-    /// Drops every waiter, in order of `wait_seconds` and then of arrival. Used to drain, stop or
-    /// change leaders. At the start of a Raft term, its events may refer to sessions that the
-    /// caller doesn't know.
+    /// Drops every waiter, in order of `wait_seconds` and then of arrival. Used when a server
+    /// drains or stops, and when the leader changes. A new leader may get events for sessions that
+    /// it doesn't know, because they were connected to an earlier leader.
     ClearWaiters,
     /// Drops the session's waiters in order of arrival. Its grants stay.
     CloseSession { session: SessionId },
@@ -137,14 +137,14 @@ pub(crate) struct Request {
     pub(crate) since: u64,
 }
 
-/// Why a request was refused. The state did not change.
+/// Why a request was refused. A refusal leaves all grants and waiters unchanged.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum RefusedReason {
     /// The table has too many keys or requests, or has run out of tokens or arrival numbers.
     Capacity,
     /// The lease is out of range, or the number, order or size of the keys is invalid.
     Malformed,
-    /// The request needs more memory than [`LockTable::set_memory_left`] allows.
+    /// The table couldn't reserve memory for the request. See [`LockTable::set_memory_left`].
     ///
     /// [`LockTable::set_memory_left`]: crate::LockTable::set_memory_left
     Memory,
@@ -169,7 +169,7 @@ pub enum Event {
     },
     /// A release had the right token, but its keys aren't exactly those of the grant.
     GroupMismatch { owner: Owner },
-    /// A release failed because its token doesn't hold the key.
+    /// A release failed because its token holds none of the given keys.
     NotHeld { owner: Owner },
     /// A renewal failed because its token doesn't hold the key.
     NotRenewed { owner: Owner },
@@ -206,7 +206,7 @@ pub struct ExpiredGrant {
     pub token: u64,
     /// Number of keys; more than 1 for a set.
     pub key_count: u8,
-    /// Time since the grant.
+    /// Time since the grant, measured like [`Holder::held`].
     pub held: Duration,
     /// Whether the grant was ever renewed.
     pub is_long_hold: bool,

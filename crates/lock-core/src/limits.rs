@@ -16,8 +16,9 @@ pub const SESSION_COUNT_MAX: u32 = 1 << SESSION_INDEX_BITS;
 /// Hard cap on the waiters for one key, whatever the configured limit. A queue's length is stored
 /// in 24 bits and includes the holder.
 pub const WAITERS_PER_KEY_MAX: u32 = (1 << 24) - 2;
-/// Maximum number of 64-byte storage nodes in one table (64 GiB). A request for one key takes one
-/// node, and a request for n > 1 keys takes n + 1. Each waiter's extra proxy node doesn't count.
+/// Maximum number of 64-byte storage nodes for the requests in one table (64 GiB). A request for
+/// one key takes one node, and a request for n > 1 keys takes n + 1. A waiting request takes one
+/// more node for indexing, which doesn't count towards this limit.
 pub const NODE_COUNT_MAX: u32 = 1 << 30;
 /// Hard cap on the keys in one table, whatever the configured limit.
 pub const KEY_COUNT_MAX: u32 = (1 << 29) - 1;

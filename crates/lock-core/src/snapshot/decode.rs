@@ -14,7 +14,8 @@ use crate::limits::SET_KEY_COUNT_MAX;
 pub enum SnapshotFault {
     /// Two grants hold the same key.
     HeldTwice,
-    /// A value is out of range. Tokens and arrivals must not exceed the newest ones in the header.
+    /// A value is out of range, out of order or inconsistent with the header, such as a token that
+    /// exceeds the header's newest token.
     OutOfRange,
     /// Two grants have the same token, or two waiters have the same arrival number.
     Duplicate,

@@ -25,7 +25,7 @@ impl Header {
 
 pub(crate) fn record(store: &Store, index: u32, format: Format, out: &mut Vec<u8>) {
     let node = store.nodes().get(index);
-    // The wait of a request that has been granted is no longer part of the state.
+    // A wait of 0 marks the record as a grant. A grant's node reuses `wait_seconds` as a flag.
     let wait_seconds = if node.state == State::Holding { 0 } else { node.wait_seconds };
     out.extend_from_slice(&node.number.to_be_bytes());
     out.extend_from_slice(&node.owner.session.get().to_be_bytes());
@@ -65,8 +65,9 @@ pub(crate) fn timed_record(
     }
 }
 
-/// Visits grants in token order, then waiters in arrival order. Only the long holds need sorting:
-/// the other timer rings are already in that order, so they are just merged.
+/// Visits grants in token order, then waiters in arrival order. Only renewed grants (long holds)
+/// need sorting. All other requests are already in order within their timer lists, so those lists
+/// are just merged.
 pub(crate) fn visit_in_order(store: &Store, mut visit: impl FnMut(u32)) {
     let grants = (0..=u8::MAX).map(|lease| store.timers().first_holding(lease));
     let token_of = |grant: u32| store.nodes().get(grant).number;

@@ -63,7 +63,7 @@ impl Export {
     }
 
     /// Encodes a request early if the snapshot still needs its record, and returns whether it did.
-    /// Must be called before a waiter or grant ends or changes state.
+    /// Must be called before a request is removed or a waiter is granted.
     #[cold]
     pub(crate) fn before_change(&mut self, store: &Store, index: u32) -> bool {
         let is_needed = self.needs_record(index, store.nodes().get(index));

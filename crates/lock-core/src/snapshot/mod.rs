@@ -60,14 +60,14 @@ impl Format {
     }
 }
 
-/// Whether a snapshot includes remaining times. For both forms, [`crate::LockTable::decode_stored`]
-/// accepts the records in any order.
+/// Whether a snapshot includes the time left on each lease and wait. Either way,
+/// [`crate::LockTable::decode_stored`] accepts the records in any order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Stored {
     /// Each record is followed by the time left on its lease or wait. Written by
     /// [`crate::LockTable::save`] and [`crate::LockTable::begin_timed_snapshot`].
     Timed,
-    /// No times are stored, so leases and waits restart in full when the snapshot is restored.
+    /// The time left isn't stored, so leases and waits restart in full after a restore.
     Untimed,
 }
 

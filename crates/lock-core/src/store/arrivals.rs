@@ -1,4 +1,4 @@
-//! An index from a waiter's arrival number to its proxy node.
+//! Finds a waiter's proxy (the node that represents it in indexes) by its arrival number.
 
 use super::buckets::Buckets;
 use super::node::{NIL, Nodes};

@@ -1,7 +1,8 @@
 //! The bucket array of an intrusive hash table, whose members are chained through their own fields.
 //!
 //! The table uses linear hashing: it grows by splitting one bucket at a time, and shrinks by
-//! merging them back. So no request ever waits for a full rehash, and a bucket costs 4 bytes.
+//! merging them back. This spreads the work of rehashing over many requests. A bucket costs
+//! 4 bytes.
 
 use alloc::vec;
 use alloc::vec::Vec;
@@ -34,7 +35,7 @@ impl Buckets {
         self.firsts.capacity() * size_of::<u32>()
     }
 
-    /// Returns the first member of the bucket for this hash.
+    /// Returns the first member of the bucket for this hash, or [`NIL`] if the bucket is empty.
     #[inline]
     pub(crate) fn first(&self, hash: u32) -> u32 {
         self.firsts[self.bucket_index(hash)]
