@@ -15,7 +15,7 @@ impl Store {
         assert!(self.owners.check_invariants(&self.nodes) + self.check_recent() == request_count);
         assert!(self.sessions.check_invariants(&self.nodes) == self.waiter_count() as u32);
         assert!(self.grant_count + self.waiter_count() as u32 == request_count);
-        // Only multi-key requests and waiters' proxies take nodes in addition to the queue members.
+        // Every node is a queue member, a multi-key request's own node, or a waiter's proxy.
         assert!(self.nodes.count() == link_count + set_count + self.waiter_count() as u32);
         self.order.check_invariants(&self.nodes, &self.keys);
         self.nodes.check_invariants();

@@ -2,15 +2,14 @@
 
 use alloc::vec::Vec;
 
-/// A full pool normally grows by its capacity divided by this number. Large allocations grow
-/// without being copied, so doubling would save little time and leave up to half of the memory
-/// unused.
+/// A full pool normally grows by its capacity divided by this number. Allocators can often grow a
+/// large block without copying it, so doubling would save little time and leave up to half of the
+/// memory unused.
 const GROWTH_DIVISOR: usize = 8;
 /// The most that a pool grows in one step, unless the caller asks for more.
 const GROWTH_SIZE_BYTES_MAX: usize = 64 << 20;
 /// A growth step is capped at the remaining memory divided by this number, unless the caller asks
-/// for more. This way all pools reach the memory limit together, and little memory is stranded as
-/// spare capacity.
+/// for more. This keeps one pool's spare capacity from taking the memory that the others need.
 const LEFT_DIVISOR: usize = 8;
 
 /// Tries to reserve capacity for `count` more entries. Allocates at most `bytes_left`, and

@@ -2,7 +2,7 @@
 //! of the original grant.
 //!
 //! These don't fit into a node, so they are stored in an array parallel to the node pool. The array
-//! isn't allocated until the table's first renewal needs it.
+//! isn't allocated until a grant is renewed, or a long hold is restored from a snapshot.
 
 use alloc::vec::Vec;
 
@@ -76,7 +76,8 @@ impl Holds {
     ) -> usize {
         let slot_count = nodes.slot_count() as usize;
         let used_count = nodes.count() as usize;
-        // `make_room` reserves beyond the array's length, so first bring the length up to date.
+        // `growth::make_room` counts from the array's length, so first match that length to the
+        // node pool, as far as the current capacity allows.
         self.by_node.resize(slot_count.min(self.by_node.capacity()), Hold::default());
         let more = slot_count.max(used_count + count) - self.by_node.len();
         make_room(&mut self.by_node, more, bytes_left);

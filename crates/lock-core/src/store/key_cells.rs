@@ -1,6 +1,6 @@
 //! Stores the bytes of a key in fixed-size cells, padding the last cell with zeros. Keys are
-//! compared cell by cell, and those of up to 48 bytes are also copied that way. This is faster than
-//! calling `memcpy` or `memcmp`, especially with musl.
+//! compared cell by cell, and those of up to 48 bytes are also copied that way. This avoids calls
+//! to `memcmp` and `memcpy`, which are slow with musl.
 
 pub(crate) const CELL_SIZE_BYTES: usize = 16;
 

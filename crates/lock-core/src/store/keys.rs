@@ -17,7 +17,7 @@ use crate::limits::{KEY_COUNT_MAX, KEY_SIZE_BYTES_MAX};
 pub(crate) const SIZE_CLASS_COUNT: usize = cell_count(KEY_SIZE_BYTES_MAX);
 /// Number of low bits of a key index that hold the slot. The high bits hold the size class.
 const SLOT_BITS: u32 = u32::BITS - SIZE_CLASS_COUNT.ilog2();
-/// Number of keys that are prefetched into the CPU cache in one batch.
+/// Maximum number of keys that are prefetched into the CPU cache in one batch.
 pub(crate) const WARMED_KEY_COUNT: usize = 256;
 /// How many keys of each bucket's chain are prefetched. Few chains are longer.
 const WARMED_CHAIN_KEY_COUNT: usize = 4;
@@ -159,7 +159,7 @@ impl Keys {
         room
     }
 
-    /// Shrinks the spare capacity of each size class to at most `count` keys.
+    /// Shrinks each size class's capacity beyond its last slot to at most `count` keys.
     pub(crate) fn keep_room(&mut self, count: usize) {
         for (SizeClass { entries, cells }, cell_count) in self.entries.0.iter_mut().zip(1..) {
             entries.keep_room(count);
@@ -167,7 +167,8 @@ impl Keys {
         }
     }
 
-    /// See [`Buckets::presize`].
+    /// Allocates the hash buckets for `count` keys up front, if `bytes_left` allows it. There must
+    /// be no keys yet.
     pub(crate) fn presize(&mut self, count: usize, bytes_left: &mut usize) {
         assert!(self.count == 0);
         self.buckets.presize(count, bytes_left);
@@ -179,7 +180,7 @@ impl Keys {
         self.buckets.grow(self.count + count, bytes_left, rehash);
     }
 
-    /// See [`Buckets::shrink`].
+    /// Removes up to `count_max` surplus hash buckets. Returns whether any surplus remains.
     pub(crate) fn shrink_buckets(&mut self, count_max: usize) -> bool {
         let rehash = |buckets: &mut Buckets, first| self.entries.rehash(buckets, first);
         self.buckets.shrink(self.count, count_max, rehash)
@@ -236,14 +237,15 @@ impl Keys {
         self.find(self.hash(key), key)
     }
 
-    /// Prefetches the buckets and entries needed to look up the first [`WARMED_KEY_COUNT`] keys.
-    /// The loads for different keys are independent, so their cache misses overlap.
+    /// Prefetches hash buckets and entries for the first [`WARMED_KEY_COUNT`] of `keys`. The loads
+    /// for different keys are independent, so their cache misses overlap.
     pub(crate) fn warm<'a>(&self, keys: impl Iterator<Item = &'a [u8]>) {
         let mut batch = [NIL; WARMED_KEY_COUNT];
         let mut count = batch.iter_mut().zip(keys).map(|(at, key)| *at = self.hash(key)).count();
         batch[..count].iter_mut().for_each(|at| *at = self.buckets.first(*at));
         for _ in 0..WARMED_CHAIN_KEY_COUNT {
-            // Filter out finished chains without a branch, which would stall on the loads.
+            // Remove the hash chains that have ended from the batch. This is branchless, because a
+            // branch would depend on loads that are still in flight.
             for at in 0..core::mem::take(&mut count) {
                 batch[count] = batch[at];
                 count += usize::from(batch[at] != NIL);
@@ -310,7 +312,7 @@ impl Keys {
         self.entries.get(index).links.prev
     }
 
-    /// Returns a mutable reference to the head of the key's queue, for reordering the queue.
+    /// Returns a mutable reference to the head of the key's queue.
     pub(crate) fn first_mut(&mut self, index: u32) -> &mut u32 {
         &mut self.entries.get_mut(index).links.prev
     }

@@ -6,13 +6,13 @@ use super::pool::Compacted;
 use super::search_tree::SearchTrees;
 use crate::command::Owner;
 
-/// Worst-case nodes per requested key: a waiter needs 2 nodes for one key, or n + 2 for n keys.
+/// Worst-case nodes per requested key: a waiter needs 2 nodes for one key, or n + 2 for n > 1 keys.
 const NODE_COUNT_PER_KEY: usize = 2;
-/// The cost of moving a slot during compaction, where examining a slot costs 1.
+/// In a compaction step's work budget, moving one entry counts as examining this many slots.
 const SLOT_COUNT_PER_MOVE: usize = 4;
 
 impl Store {
-    /// Returns the memory allocated for all pools, including unused capacity.
+    /// Returns the memory allocated for all pools and hash buckets, including unused capacity.
     pub(crate) fn size_bytes(&self) -> usize {
         let indices = self.order.arrivals().size_bytes() + self.owners.size_bytes();
         self.nodes.size_bytes() + self.keys.size_bytes() + self.holds.size_bytes() + indices
@@ -39,12 +39,14 @@ impl Store {
         self.holds.is_used()
     }
 
-    /// Tries to allocate the array for long holds. Returns its spare capacity, measured in keys.
+    /// Tries to allocate the array for long holds, which has an entry per node. Returns how many
+    /// more keys can be requested before the array may need to grow.
     pub(crate) fn make_room_for_holds(&mut self, bytes_left: &mut usize) -> usize {
         self.holds.make_room(&self.nodes, 0, bytes_left) / NODE_COUNT_PER_KEY
     }
 
-    /// Shrinks each pool's spare capacity to what requests for `key_count` keys would need.
+    /// Shrinks each pool's capacity beyond its last slot to at most what requests for `key_count`
+    /// keys could need. Free slots are kept.
     pub(crate) fn keep_room(&mut self, key_count: usize) {
         self.nodes.keep_room(NODE_COUNT_PER_KEY * key_count);
         self.keys.keep_room(key_count);
@@ -70,7 +72,8 @@ impl Store {
         self.owners.presize(request_count, &mut bytes_left);
     }
 
-    /// Prefetches the memory needed to add requests with these keys and owners.
+    /// Prefetches parts of the key and owner indexes, to speed up adding the next batch of requests
+    /// with these keys and owners.
     pub(crate) fn warm<'a>(
         &mut self,
         keys: impl Iterator<Item = &'a [u8]>,
@@ -82,7 +85,8 @@ impl Store {
         self.owners.warm(&self.nodes, owners);
     }
 
-    /// Removes up to `count_max` surplus buckets from each index. Returns `true` if none remain.
+    /// Removes up to `count_max` surplus buckets from each hash index. Returns `true` if no surplus
+    /// remains.
     pub(crate) fn shrink_buckets(&mut self, count_max: usize) -> bool {
         !(self.keys.shrink_buckets(count_max)
             | self.owners.shrink_buckets(&mut self.nodes, count_max)

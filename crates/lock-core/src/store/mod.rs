@@ -162,7 +162,7 @@ impl Store {
         if usize::from(self.nodes.get(request).key_count) != keys.len() {
             return false;
         }
-        // The caller looked the grant up by this key, so there is nothing left to compare.
+        // The caller found `request` by looking up one of `keys`, so a single key must match.
         if keys.len() == 1 {
             return true;
         }
@@ -199,7 +199,8 @@ impl Store {
         }
     }
 
-    /// Returns at most `count_max` long holds, sorted by token.
+    /// Returns the long holds, sorted by token. If there are more than `count_max`, returns an
+    /// arbitrary subset of that size.
     pub(crate) fn holds_by_token(&self, count_max: usize) -> Vec<u32> {
         let mut holds = Vec::with_capacity(self.holds.count().min(count_max));
         holds.extend(self.timers.holds(&self.nodes).take(count_max));
@@ -244,8 +245,8 @@ impl Store {
         index
     }
 
-    /// Moves a new request to the front of its queues if it may overtake every waiter. See
-    /// [`Order::go_first`].
+    /// Moves a new request to the front of its queues, if none of its keys is held and `since` is
+    /// earlier than the enqueue time of every waiter there. Returns whether it was moved.
     #[inline(always)]
     pub(crate) fn go_first(&mut self, request: u32, since: u64) -> bool {
         self.order.go_first(&mut self.nodes, &mut self.keys, request, since)
@@ -329,8 +330,8 @@ impl Store {
         self.grant_count -= 1;
     }
 
-    /// Removes a node from its key's queue and frees it. If the node was the head of the queue,
-    /// returns the new head, and otherwise [`NIL`].
+    /// Removes a node from its key's queue and frees it. Also removes the key if its queue is now
+    /// empty. Returns the queue's head if that has changed to another node, and otherwise [`NIL`].
     pub(crate) fn leave_queue(&mut self, link: u32) -> u32 {
         let entry = self.nodes.get(link).key;
         let first = self.keys.shrink_queue(entry);
@@ -362,7 +363,7 @@ impl Store {
     }
 }
 
-/// Dropping waiters in bulk. Marking them first ensures that removing one can't grant another.
+/// Dropping waiters in bulk, without granting a lock to any of the waiters being dropped.
 impl Store {
     pub(crate) fn mark_session(&mut self, session: SessionId) {
         self.sessions.mark_dropping(&mut self.nodes, session);
@@ -411,7 +412,7 @@ impl Store {
         self.timers.due(now)
     }
 
-    /// Like [`Self::due`], but doesn't return the same request again until [`Self::rearm`].
+    /// Like [`Self::due`], but reports each expired timer only once until [`Self::rearm`].
     pub(crate) fn poll_due(&mut self, now: Instant) -> Option<u32> {
         self.timers.due(now).inspect(|request| self.timers.mark_polled(&self.nodes, *request))
     }
@@ -420,8 +421,8 @@ impl Store {
         self.timers.rearm(&self.nodes);
     }
 
-    /// Converts all stored times to a new clock, where `from` on the old clock corresponds to `to`.
-    /// Also calls [`Self::rearm`].
+    /// Converts deadlines and grant times to a new clock, where `from` on the old clock corresponds
+    /// to `to`. Overdue deadlines become `to`. Also calls [`Self::rearm`].
     pub(crate) fn change_clock(&mut self, from: Instant, to: Instant) {
         for index in 0..self.nodes.slot_count() {
             if let Some(hold) = self.hold(index) {
@@ -436,9 +437,9 @@ impl Store {
         self.rearm();
     }
 
-    /// Restores the time `left` of the request that was added last and, for a long hold, the time
-    /// `held`, both in nanoseconds. Returns `false` if [`Timers::shorten_last`] rejects the
-    /// deadline.
+    /// Restores the saved times of `index`, which must be the request that was added last. `left`
+    /// is the rest of its lease or wait, and `held` is the age of a long hold, both in nanoseconds.
+    /// Returns `false` if [`Timers::shorten_last`] rejects the deadline.
     pub(crate) fn set_times(&mut self, index: u32, left: u64, held: u64, now: Instant) -> bool {
         if let Some(hold) = self.hold(index) {
             self.holds.set(index, Hold::new(hold.renewal_count(), held, now));

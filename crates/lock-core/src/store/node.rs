@@ -167,8 +167,8 @@ impl Node {
         self.parent() != NIL
     }
 
-    /// Returns the node's search tree parent, or [`NIL`] if it isn't in a tree. The root is its own
-    /// parent.
+    /// Returns the search tree parent of a proxy or link node, or [`NIL`] if it isn't in a tree.
+    /// The root is its own parent.
     pub(crate) const fn parent(&self) -> u32 {
         if matches!(self.state, State::Link) { self.number as u32 } else { self.rings[QUEUE].prev }
     }
@@ -280,7 +280,8 @@ impl Nodes {
         self.get_mut(index).rings[RING] = Ring { prev: last, next: *first };
     }
 
-    /// Adds a node to the ring that starts at `*first`, directly before its member `behind`.
+    /// Inserts the node `index` directly before the node `behind`, which must be in the ring that
+    /// starts at `*first`.
     pub(crate) fn insert_before<const RING: usize>(
         &mut self,
         first: &mut u32,
