@@ -70,8 +70,8 @@ impl History {
         }
     }
 
-    /// Records that a request was queued. If `since` is 0, the checksum matches that of older
-    /// versions without enqueue times.
+    /// Records that a request was queued with the enqueue time `since`. If that is 0, the checksum
+    /// matches that of older versions, which have no enqueue times.
     #[inline]
     pub(crate) fn queued(&mut self, owner: Owner, arrival: u64, since: u64) {
         self.answer(5, owner);

@@ -39,14 +39,14 @@ pub struct LockTable {
     /// The arrival number of the most recently queued request.
     arrival_last: u64,
     history: History,
-    /// The latest time passed in. Only [`LockTable::change_clock`] can move it back.
+    /// The time at which commands take effect. Only [`LockTable::change_clock`] can move it back.
     clock: Instant,
     store: Store,
     budget: Budget,
     export: Option<Export>,
 }
 
-/// A lease or a wait that has ended. The caller applies the matching command.
+/// A lease or wait whose time is up. The caller ends it by applying the matching command.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[allow(missing_docs, reason = "the names of the other fields explain them")]
 pub enum Due<'a> {
@@ -181,8 +181,8 @@ impl LockTable {
         events.event(event);
     }
 
-    /// Checks the whole state and panics if it is inconsistent. Takes time linear in the number of
-    /// requests, so only tests, simulation and fuzzing call it.
+    /// Checks the whole state and panics if it is inconsistent. This is slow for a large table, so
+    /// only tests, simulation and fuzzing call it.
     pub fn check_invariants(&self) {
         self.store.check_invariants();
         for index in 0..self.store.nodes().slot_count() {
@@ -254,8 +254,9 @@ impl LockTable {
         self.store.rearm();
     }
 
-    /// Switches the table to a new clock, where `from` on the old clock corresponds to `to`. Every
-    /// lease and wait keeps its remaining time. Also has the effect of [`LockTable::rearm_due`].
+    /// Switches the table to a new clock. At `to` on the new clock, each lease and wait has the
+    /// time left that it had at `from`, or at the table's current time if that is later. Also has
+    /// the effect of [`LockTable::rearm_due`].
     pub fn change_clock(&mut self, from: Instant, to: Instant) {
         self.store.change_clock(from.max(self.clock), to);
         self.clock = to;
@@ -264,10 +265,11 @@ impl LockTable {
 
 /// Memory management.
 impl LockTable {
-    /// Sets how much more memory the table may allocate. An acquire that needs more is refused.
+    /// Sets how much more memory the table's pools may allocate. An acquire is refused if they
+    /// can't grow enough within that limit.
     ///
-    /// Replicas must all refuse the same requests, so a replicated table has no such limit. There,
-    /// the leader checks the memory of all nodes before it proposes a request.
+    /// Replicas must all refuse the same requests, so a replicated table has no such limit.
+    /// Instead, the leader checks the replicas' free memory before it proposes an acquire.
     #[inline]
     pub fn set_memory_left(&mut self, bytes: usize) {
         self.budget.set_memory_left(Some(bytes));
@@ -276,8 +278,8 @@ impl LockTable {
     /// Tries to reserve capacity for requests with `key_count` keys in total, and returns whether
     /// they fit. Allocates at most `bytes_left`, and subtracts the allocation from it.
     ///
-    /// The reservation covers requests of any kind. They don't have to follow immediately, but
-    /// shrinking and [`LockTable::give_back_room`] cancel the reservation.
+    /// The capacity suits any mix of grants, waiters and key sizes. It stays reserved until
+    /// requests use it, the table shrinks, or [`LockTable::give_back_room`] is called.
     #[inline]
     pub fn reserve(&mut self, key_count: usize, bytes_left: &mut usize) -> bool {
         self.budget.reserve(&mut self.store, key_count, bytes_left)
@@ -289,15 +291,16 @@ impl LockTable {
         self.budget.reserve_long_holds(&mut self.store)
     }
 
-    /// Frees the spare capacity of each pool, keeping enough for a few requests.
+    /// Frees the capacity that the pools have allocated in advance, keeping enough for a few
+    /// requests. Unlike shrinking, this doesn't release the slots of requests that have ended.
     pub fn give_back_room(&mut self) {
         self.budget.give_back_room(&mut self.store);
     }
 
-    /// Performs one shrinking step if needed. Shrinking starts once half of the table's memory, and
-    /// at least 1 MiB, has been unused for a few seconds. That delay is skipped if the table is
-    /// larger than `bytes_left`, the memory that is still available. No step is taken during a
-    /// snapshot.
+    /// Performs one shrinking step if needed. Shrinking starts once vacated slots have made up half
+    /// of the table's memory, and at least 1 MiB, for a few seconds. That delay is skipped if the
+    /// table is larger than `bytes_left`, the memory that is still available. No step is taken
+    /// during a snapshot.
     ///
     /// Returns whether it took a step. If so, call it again soon. A step may move entries, which
     /// affects scans with [`LockTable::visit_keys`] and [`LockTable::visit_sessions`].

@@ -104,8 +104,8 @@ impl Restoration {
         }));
     }
 
-    /// Prefetches the memory needed to restore the next [`WARMED_KEY_COUNT`] records. Each item of
-    /// `records` is a slice that starts with one encoded record.
+    /// Prefetches the hash buckets for the owner and first key of up to [`WARMED_KEY_COUNT`]
+    /// records. Each item of `records` is a slice that starts with one encoded record.
     pub(super) fn warm<'a>(&mut self, records: impl Iterator<Item = &'a [u8]>) {
         let mut batch: [&[u8]; WARMED_KEY_COUNT] = [&[]; _];
         batch.iter_mut().zip(records).for_each(|(place, record)| *place = record);
@@ -113,8 +113,9 @@ impl Restoration {
         self.table.store.warm(keys, batch.iter().copied().map_while(Record::owner));
     }
 
-    /// Adds the next request and returns its index. Its lease or wait starts now. A waiter is not
-    /// granted, even if it heads its queues: a later record may belong before it.
+    /// Adds the record's request to the table, starts its lease or wait, and returns its node
+    /// index. A waiter isn't granted even if it is first in all its queues, because a later record
+    /// may belong ahead of it.
     pub(super) fn restore(&mut self, record: &Record<'_>) -> Result<u32, SnapshotFault> {
         let Self { table, header } = self;
         let restored_count = table.grant_count() + table.waiter_count();

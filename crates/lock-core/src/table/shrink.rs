@@ -19,7 +19,7 @@ const SPARSE_TIME_MIN: Duration = Duration::from_secs(3);
 /// Whether a table is shrinking, and which phase it has reached.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Shrinking {
-    /// Not shrinking, and too little memory is unused to start.
+    /// Neither shrinking nor counting down to it.
     No,
     /// Not shrinking yet, but at least half of the memory has been unused since this instant.
     Sparse(Instant),

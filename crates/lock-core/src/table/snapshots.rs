@@ -38,8 +38,8 @@ impl LockTable {
         });
     }
 
-    /// Returns the BLAKE3 hash of the canonical encoding. Takes time linear in the number of
-    /// requests; [`LockTable::history`] is for frequent comparison.
+    /// Returns the BLAKE3 hash of the canonical encoding. This encodes every request, so use
+    /// [`LockTable::history`] for frequent comparisons.
     pub fn digest(&self) -> [u8; 32] {
         let mut hasher = blake3::Hasher::new();
         let mut chunk = Vec::with_capacity(DIGEST_CHUNK_SIZE_BYTES * 2);
@@ -103,9 +103,9 @@ impl LockTable {
         self.export = Some(Export::new(self.header(), &self.store, Some(now.max(self.clock))));
     }
 
-    /// Appends the next slice of the snapshot, and returns whether more follow. A slice covers the
-    /// next `node_count_max` nodes, plus any records that were encoded ahead of a change.
-    /// Concatenate the slices before decoding them.
+    /// Appends the next slice of the snapshot, and returns whether more follow. A slice covers up
+    /// to `node_count_max` storage nodes, plus any requests that were encoded early because they
+    /// were about to change. Concatenate the slices before decoding them.
     pub fn continue_snapshot(&mut self, node_count_max: u32, out: &mut Vec<u8>) -> bool {
         self.export.take_if(|export| !export.next_slice(&self.store, node_count_max, out));
         self.export.is_some()
@@ -123,8 +123,8 @@ impl LockTable {
 
     /// Decodes a snapshot from [`LockTable::encode_snapshot`] or [`LockTable::begin_snapshot`].
     /// Leases and waits start again at `now`, so none ends early. Accepts untrusted bytes: the
-    /// result satisfies every invariant, and the memory it takes is bounded by the size of the
-    /// input.
+    /// result satisfies every invariant, and takes memory proportional to the size of the input,
+    /// plus at most a few MiB.
     ///
     /// # Errors
     /// Returns a [`SnapshotFault`] if the snapshot is invalid.
