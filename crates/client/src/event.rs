@@ -27,7 +27,7 @@ pub enum Event<'a> {
     AcquireFailed {
         /// The keys of the call.
         keys: Vec<&'a str>,
-        /// [`Error::Cancelled`] if the future of the call was dropped.
+        /// Why the acquire failed. This is [`Error::Cancelled`] if its future was dropped.
         error: &'a Error,
         /// Time since the call began.
         waited: Duration,

@@ -71,13 +71,14 @@ pub(crate) const PROBE_PERIOD: Duration = Duration::from_secs(1);
 /// bring the next scan forward.
 pub(crate) const SWEEP_PERIOD: Duration = Duration::from_millis(100);
 /// Timeout across all attempts of a release, of a long hold's first renewal, or of a withdrawal
-/// that no caller is waiting for. Releases and withdrawals are then retried in the background.
+/// that no caller is waiting for. Background retries may follow: see `Job::end`.
 pub(crate) const RELEASE_WINDOW: Duration = Duration::from_secs(5);
-/// Time to wait for an answer before a release, renewal or withdrawal is sent again.
+/// How long `Attempts` waits for an answer before it sends a request, such as a release, again.
 pub(crate) const RELEASE_ATTEMPT: Duration = Duration::from_secs(2);
 /// Maximum number of timed-out attempts that a release keeps, in case their answers arrive late.
 pub(crate) const SILENT_ATTEMPT_COUNT_MAX: usize = 8;
-/// How long an unconfirmed release or withdrawal is retried, counted from when it began.
+/// Time limit for the background retries of a release or withdrawal, counted from when its job
+/// began or was last prolonged.
 pub(crate) const BACKGROUND_RETRY_WINDOW: Duration = Duration::from_secs(600);
 /// Pause before the background retries of a release or withdrawal begin, and after one of them is
 /// refused or lost.

@@ -16,7 +16,7 @@ impl Environment<'_> {
         self.text(VARIABLES.url)
     }
 
-    /// Returns the settings of all variables but the URL.
+    /// Reads the connection settings that are given separately from `TICKETING_URL`.
     pub(crate) fn settings(&self) -> Result<Settings, Error> {
         let fingerprint = self.text(VARIABLES.fingerprint)?.map(|digits| digits.parse());
         let fingerprint = fingerprint.transpose().map_err(|_| {

@@ -28,7 +28,7 @@ pub struct AcquireOptions {
     hold_max: Option<Duration>,
 }
 
-/// Checked options in the protocol's units.
+/// The validated options of an acquire.
 #[derive(Clone, Copy)]
 pub(crate) struct Terms {
     /// The total wait, which a long wait may spread over several requests.
@@ -41,7 +41,7 @@ pub(crate) struct Terms {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum WaitKind {
-    /// The wait is 0, and every attempt sends 0.
+    /// The wait is 0, so the request never waits in the server's queue.
     Immediate,
     Plain,
     /// The request is resent each time it times out, until `wait_max`.
@@ -72,9 +72,9 @@ impl AcquireOptions {
     /// Makes the acquire a *long wait*: it keeps its place in the queue for up to `wait_max`, which
     /// is 0 to 7 days, rounded up to whole seconds. This replaces [`wait`](Self::wait).
     ///
-    /// A long wait outlasts an outage, but ends within seconds if the token is refused. The lease
-    /// and [`hold_max`](Self::hold_max) count from the grant. If no server takes the request for
-    /// about 10 s, the broker warns through the `log` crate, at most once a minute.
+    /// A long wait outlasts an outage, but ends within seconds if the client token is refused. The
+    /// lease and [`hold_max`](Self::hold_max) count from the grant. If no server queues the request
+    /// for about 10 s, the broker warns through the `log` crate, at most once a minute.
     #[must_use]
     pub const fn wait_max(mut self, wait_max: Duration) -> Self {
         self.wait_max = Some(wait_max);

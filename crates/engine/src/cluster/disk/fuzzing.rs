@@ -1,7 +1,7 @@
 //! Opens state directories with arbitrary content, for tests and fuzzing.
 //!
-//! Random bytes never have a valid checksum. So the input changes a valid directory, and the
-//! checksums are computed afterwards.
+//! Random bytes never have a valid checksum. So the input changes a valid directory, in most cases
+//! before the checksums are computed.
 
 use super::files::{FileId, Files, Side};
 use super::job::{Job, Step};
@@ -34,7 +34,7 @@ pub(super) const SETTINGS: OpenSettings<'static> = OpenSettings {
     memory_left: &|| 1 << 26,
 };
 
-/// A record that grants one more key at second `number`, and commits that.
+/// Returns a record, written at second `number`, with one committed entry that acquires a new key.
 pub(super) fn record(number: u64) -> Record {
     let mut batch = Batch::default();
     let key = number.to_be_bytes();
@@ -53,7 +53,7 @@ pub(super) fn record(number: u64) -> Record {
     }
 }
 
-/// The jobs that begin the log at a bootstrap, and those of further records.
+/// Returns the jobs that bootstrap a log and then append `RECORD_COUNT` records to it.
 pub(super) fn sample() -> Vec<Job> {
     let voters = [0, 1, 2].map(|slot| NodeId::new(1, slot).expect("a slot"));
     let node = voters[usize::from(SETTINGS.slot)];
@@ -73,7 +73,7 @@ pub(super) fn sample() -> Vec<Job> {
     begin.into_iter().chain(records).map(Job).collect()
 }
 
-/// A directory after these jobs.
+/// Runs `jobs` on an empty simulated directory, and returns its files and the store.
 pub(super) fn written(jobs: &[Job]) -> (SimulatedFiles, Store<SimulatedFiles>) {
     let files = SimulatedFiles::new(Directory::default());
     let (mut store, _) = open(files.clone(), &SETTINGS, NOW).expect("an empty directory");

@@ -28,8 +28,8 @@ pub enum Outcome {
     Done {
         /// Whether the log has grown enough for a snapshot.
         wants_snapshot: bool,
-        /// Whether the log has grown so large that its snapshot can no longer wait for a snapshot
-        /// transfer to a peer.
+        /// Whether the log has grown so large that a snapshot must start, even if another one is
+        /// still being sent to a peer.
         is_snapshot_overdue: bool,
     },
     /// The directory was moved or emptied, or a file was truncated. The job was not done, and the

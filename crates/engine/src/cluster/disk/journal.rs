@@ -20,7 +20,8 @@ type Log = RaftLog<Replica>;
 #[derive(Debug)]
 enum Checkpoint {
     None,
-    /// The export should start at this time, but may have to wait for a peer's snapshot.
+    /// The export should start at this time. It may be delayed while another snapshot is being
+    /// exported for a peer or sent to it.
     Due(Instant),
     /// The replica is serialising its lock table, one slice per tick.
     Exporting(Snapshot),
