@@ -8,7 +8,7 @@ use std::time::Duration;
 /// means minutes, although `humantime` would normally read it as months.
 ///
 /// # Errors
-/// Fails if a number or a unit is missing or unknown, or if the time is too long.
+/// Fails if the text is not a valid duration, or if the value overflows.
 pub fn parse_duration(text: &str) -> Result<Duration, DurationError> {
     humantime::parse_duration(&bare(text).to_ascii_lowercase())
 }

@@ -1,4 +1,4 @@
-//! Errors in tokens. No message contains bytes of a token.
+//! Errors in tokens. Messages say where an invalid token came from, but don't quote it.
 
 use crate::limits::{TOKEN_COUNT_MAX, TOKEN_SIZE_BYTES_MAX, TOKEN_SIZE_BYTES_MIN};
 use crate::visible::visible_path;

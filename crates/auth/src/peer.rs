@@ -103,7 +103,7 @@ impl PeerTokens {
     }
 
     /// Returns the index of the token [form](Self::form_count) that the proof was made with, if
-    /// any. Takes constant time.
+    /// any. Checks all forms, so that timing doesn't reveal which one matched.
     pub fn verify(
         &self,
         side: PeerSide,

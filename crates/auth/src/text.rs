@@ -37,8 +37,8 @@ pub(crate) fn lines(content: &[u8]) -> impl Iterator<Item = &[u8]> {
     ended.flat_map(|line| without_line_end(line).split(|byte| *byte == b'\r'))
 }
 
-/// Returns the lines of a text file in UTF-8 or UTF-16, without their outer white space and
-/// invisible characters.
+/// Splits a UTF-8 or UTF-16 file into lines, and trims white space and invisible characters from
+/// each. UTF-16 is converted to UTF-8.
 pub fn trimmed_lines(content: &[u8]) -> Vec<Vec<u8>> {
     let decoded = from_utf16(content);
     let content = decoded.as_ref().map_or(content, String::as_bytes);

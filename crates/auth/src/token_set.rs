@@ -58,8 +58,8 @@ impl TokenSet {
         Self { tokens, lines, warnings: list.warnings().to_vec(), is_required: true }
     }
 
-    /// Returns the newest token exactly as it was written, or cleaned if only that
-    /// [form](TokenForms) is valid.
+    /// Returns the newest (first) token exactly as it was written. If that [form](TokenForms) is
+    /// invalid, returns the token without its surrounding quotes and blanks.
     pub fn newest(&self) -> &ClientToken {
         &self.newest_forms()[0]
     }

@@ -5,7 +5,7 @@ use std::time::Duration;
 use ticketing_auth::{bare, parse_duration};
 
 const FORMAT: &str = "give a number with a unit: ms, s, m or h, as in 30s or 1500ms";
-/// The longest duration to accept, so that clocks can't overflow. Most flags have a lower limit.
+/// The longest duration to accept, so that clocks can't overflow. Most flags have a stricter limit.
 const DURATION_MAX: Duration = Duration::from_millis(u64::MAX);
 
 /// A duration from a flag, with its original text so that messages can show it as it was typed.

@@ -1,4 +1,4 @@
-//! Exit codes. Those below 100 have the meaning that `sysexits.h` gives them.
+//! Exit codes. This program's own codes from 64 to 78 are borrowed from `sysexits.h`.
 
 use crate::sys::ending_signal;
 use std::collections::BTreeSet;

@@ -24,7 +24,8 @@ impl Messages {
         let (queue, texts) = channel::<String>();
         let (is_writing, written) = channel::<()>();
         thread::Builder::new().name("messages".to_owned()).spawn(move || {
-            // This process is in the background while the command has the terminal.
+            // The command may take the terminal's foreground. Writing a message must not suspend
+            // this process then.
             sys::block_terminal_output_stops();
             for text in texts {
                 write_now(&text);

@@ -84,7 +84,7 @@ impl Progress {
         if lock.whole_wait() > SHORT_WAIT {
             let is_refusal =
                 |state: &Result<_, String>| state.as_ref().is_err_and(|why| why.contains(REFUSED));
-            // Don't warn while any node accepts the token, because the call may still succeed.
+            // Don't warn while any node is connected, because the call may still succeed.
             let is_refused = |states: &States| {
                 states.values().any(is_refusal) && !states.values().any(Result::is_ok)
             };
@@ -108,7 +108,8 @@ pub(crate) async fn report_outages(broker: &Broker, messages: &Messages) -> Infa
     pending().await
 }
 
-/// Lists the addresses that aren't connected, each with the reason.
+/// Lists the addresses whose connection has failed, each with the reason. If no attempt has
+/// finished yet, reports that none of the addresses has answered.
 fn failures(states: &States, lock: &Lock) -> String {
     if states.is_empty() {
         return format!("{}: no answer", lock.settings.hosts());

@@ -80,8 +80,8 @@ impl<'a> Supervisor<'a> {
         }
     }
 
-    /// Supervises the command until its processes have exited or been killed. This must not return
-    /// early, or they would keep running without the lock.
+    /// Supervises the command until it has exited, and the other processes that the lock covers
+    /// have exited or been sent SIGKILL. Returning earlier would let them run without the lock.
     pub(crate) async fn run(mut self) -> End {
         // If the work was cut short, this is the exit code to report when the command exits with 0.
         let unfinished = if self.wait_for_command().await {

@@ -18,8 +18,9 @@ impl Terminal {
         sys::set_foreground(self.0.as_fd(), group).is_ok()
     }
 
-    /// Takes the terminal back if its foreground process group is gone, for example after a shell
-    /// was killed. Otherwise, a script that called this program couldn't read from the terminal.
+    /// Takes the terminal back if its foreground process group is gone, for example because the
+    /// command was an interactive shell and was killed. Otherwise, a script that called this
+    /// program couldn't read from the terminal.
     pub(crate) fn take_back_if_abandoned(&self) {
         if !sys::has_group(sys::foreground(self.0.as_fd())) {
             self.give_to(sys::own_group());
