@@ -21,7 +21,7 @@ pub(crate) fn check(message: &Message, view: &View<'_>) -> Result<(), StepFault>
     if message.to != view.id || message.from == view.id {
         return Err(StepFault::Addressee);
     }
-    // raft-rs uses term 0 for local messages.
+    // The term must be in range and not 0, which raft-rs reserves for local messages.
     check_range(message.term)?;
     if message.term == 0 {
         return Err(StepFault::Position);
@@ -52,8 +52,8 @@ pub(crate) fn check(message: &Message, view: &View<'_>) -> Result<(), StepFault>
         }
         Body::Heartbeat { commit, unneeded } => {
             check_range(*unneeded)?;
-            // raft-rs panics on a commit index beyond the log. The leader never sends one to a
-            // follower of its term, and raft-rs does not apply the commit index of an earlier term.
+            // raft-rs panics on a commit index beyond the log, which a correct leader sends only if
+            // this node has lost entries. raft-rs ignores the commit index of an earlier term.
             if message.term >= view.term && *commit > view.last_index {
                 return Err(StepFault::Commit);
             }

@@ -95,7 +95,8 @@ impl Durability {
         self.untaken_index = self.untaken_index.into_iter().chain(first_index).min();
     }
 
-    /// Marks the whole in-memory log as durable without writing it.
+    /// Marks the whole in-memory log as durable without writing it. Used if the node has no disk,
+    /// or is still waiting for its first snapshot.
     pub(crate) const fn skip(&mut self) {
         self.taken = self.latest;
         self.written = self.latest;

@@ -26,8 +26,8 @@ pub(crate) struct Elections {
     campaign: Option<Campaign>,
     /// The round-trip time to the farthest peer, capped at [`ROUND_TRIP_TICKS_MAX`].
     round_trip_ticks: usize,
-    /// Elapsed time that hasn't yet been passed to raft-rs as a tick. One real tick adds
-    /// [`ELECTION_TICKS_MIN`] units.
+    /// Time accumulated towards the next tick of raft-rs, whose clock may run more slowly than
+    /// ours. Measured in fractions of a real tick: [`ELECTION_TICKS_MIN`] units make one.
     unspent_time: usize,
     /// This node's position in the order in which followers campaign, and the number of followers.
     campaign_order: (usize, usize),
@@ -47,7 +47,7 @@ impl Elections {
         elections
     }
 
-    /// Advances raft-rs and the series of elections by one tick.
+    /// Handles one tick: advances the clock of raft-rs, and starts an election if one is due.
     pub(crate) fn tick(&mut self, node: &mut RawNode<Log>, has_disk: bool) {
         let elapsed = node.raft.election_elapsed;
         let is_due = self.advance();
@@ -78,7 +78,7 @@ impl Elections {
             self.start_series(ticks_left);
         }
 
-        // A new election resets the elapsed time. As in raft-rs, it also gets a new timeout.
+        // Pick a new timeout if raft-rs has just reset its election timer.
         if node.raft.election_elapsed < elapsed + usize::from(is_due) {
             self.renew_timeout(node);
         } else {
@@ -105,14 +105,14 @@ impl Elections {
     }
 
     /// How many ticks after the first follower this node campaigns. Followers are staggered because
-    /// two that campaign within half a round trip of each other both fail.
+    /// two that campaign within half a round trip of each other may split the vote.
     fn head_start(&self) -> usize {
         let (rank, _) = self.campaign_order;
         rank * (CAMPAIGN_STEP_TICKS + self.round_trip_ticks)
     }
 
-    /// Restarts the pause before this node's next early election, if one is scheduled, so that the
-    /// candidate of the new term has time to win.
+    /// Postpones this node's scheduled election, if any, to give another candidate time to win.
+    /// Called when a follower sees a new term.
     pub(crate) fn wait_for_other(&mut self) {
         if let Some(Campaign { tries_left, .. }) = self.campaign {
             let ticks_left = self.retry_pause();
@@ -122,7 +122,7 @@ impl Elections {
 
     pub(crate) fn set_round_trip(&mut self, round_trip: Duration) {
         let ticks = round_trip.as_millis().div_ceil(u128::from(TICK_MILLISECONDS));
-        // Less than half a tick makes no difference.
+        // Treat a round trip of less than half a tick as zero, instead of rounding it up.
         let ticks =
             if round_trip.as_millis() * 2 < u128::from(TICK_MILLISECONDS) { 0 } else { ticks };
         self.round_trip_ticks = (ticks as usize).min(ROUND_TRIP_TICKS_MAX);

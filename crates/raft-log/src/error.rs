@@ -50,7 +50,7 @@ impl core::error::Error for StepFault {}
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum ProposeError {
-    /// Too many entries are uncommitted, or a leadership transfer is in progress.
+    /// Too much data is uncommitted, or a leadership transfer is in progress.
     Busy,
     /// The change of members is not allowed.
     Membership(MembershipFault),
@@ -79,7 +79,7 @@ impl core::error::Error for ProposeError {}
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum MembershipFault {
-    /// The generation was already assigned.
+    /// The generation was already assigned, or no id is available for the slot.
     GenerationUsed,
     /// A voter is being replaced (joint consensus), so no other change is allowed.
     Joint,

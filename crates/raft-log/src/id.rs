@@ -55,7 +55,7 @@ impl fmt::Display for NodeId {
     }
 }
 
-/// Identifies a proposal of this process. Ids count up.
+/// Identifies a proposal made by this node. Later proposals have higher ids.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct ProposalId(pub(crate) u64);
 

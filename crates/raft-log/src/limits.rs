@@ -40,9 +40,9 @@ pub const CAMPAIGN_COUNT_MAX: usize = 6;
 /// A peer no longer counts as active once it has been silent for this long.
 pub const HEARD_TICKS_MAX: u64 = 100;
 const _: () = assert!(HEARD_TICKS_MAX > ELECTION_TICKS_MAX as u64);
-/// A peer that has been silent for this long is a worse target for a leadership transfer than a
-/// responsive peer with an equally long log, whatever their ranks. This keeps a timed-out transfer
-/// from being retried with the same frozen node.
+/// A peer counts as slow once it has been silent for this long. Among peers with equally long logs,
+/// a leadership transfer prefers one that isn't slow, whatever their ranks. This keeps a timed-out
+/// transfer from being retried with the same frozen node.
 pub const PROMPT_TICKS_MAX: u64 = 4 * HEARTBEAT_TICKS as u64;
 
 /// A leader tries to transfer leadership if its disk finishes no write for this long while a
@@ -63,7 +63,7 @@ pub const HELD_MESSAGE_COUNT_MAX: usize = 1_024;
 pub const ENTRY_SIZE_BYTES_MAX: usize = 1 << 20;
 /// Largest total size of the entries in an append message, unless it has only one entry.
 pub const APPEND_SIZE_BYTES_MAX: u64 = 1 << 20;
-/// The maximum number of unacknowledged append messages from the leader to one peer.
+/// How many append messages the leader sends to one peer before it waits for a reply.
 pub const APPENDS_IN_FLIGHT_MAX: usize = 8;
 /// Largest total payload of uncommitted entries. A leader refuses further proposals.
 pub const UNCOMMITTED_SIZE_BYTES_MAX: u64 = 16 << 20;

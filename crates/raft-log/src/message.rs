@@ -98,7 +98,7 @@ pub enum VoteKind {
 /// An entry of the log.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Entry {
-    /// The index, starting from 1.
+    /// The entry's index in the log. Never 0.
     pub index: u64,
     /// The term of the leader that proposed the entry.
     pub term: u64,

@@ -285,8 +285,7 @@ impl<M: StateMachine> RaftLog<M> {
             return Ok(());
         }
 
-        // raft-rs returns an error for a peer's message only if it is a reply from a non-member,
-        // which has no effect.
+        // The error can be ignored: it only means that raft-rs dropped a reply from a non-member.
         let _ = self.raft.step(convert::to_raft(message));
         self.run_until_idle(machine, out);
         self.image = None;
@@ -294,8 +293,8 @@ impl<M: StateMachine> RaftLog<M> {
         Ok(())
     }
 
-    /// Proposes an entry. If it is committed while this node leads, it is applied with the returned
-    /// id. An empty entry never reaches the state machine.
+    /// Proposes an entry. If this node stays the leader until the entry is applied, the state
+    /// machine receives it with the returned id. An empty entry never reaches the state machine.
     ///
     /// # Errors
     /// Returns why nothing was proposed.
@@ -324,7 +323,7 @@ impl<M: StateMachine> RaftLog<M> {
         Ok(proposal)
     }
 
-    /// Proposes a membership change. [`Event::Membership`] reports the result.
+    /// Proposes a membership change. If it is applied, [`Event::Membership`] reports the result.
     ///
     /// # Errors
     /// Returns why nothing was proposed.

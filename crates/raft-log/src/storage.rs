@@ -93,7 +93,7 @@ impl Log {
         self.base_index + self.entries.len() as u64
     }
 
-    /// Returns the memory that the entries take.
+    /// Returns the estimated memory that the entries take.
     pub(crate) fn size_bytes(&self) -> usize {
         self.size_bytes
     }

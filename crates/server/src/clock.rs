@@ -52,7 +52,7 @@ pub fn unix_milliseconds() -> u64 {
     SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |time| time.as_millis() as u64)
 }
 
-/// The same as [`unique_unix_millisecond`].
+/// A deprecated alias of [`unique_unix_millisecond`].
 #[deprecated(note = "use `unique_unix_millisecond`")]
 pub fn own_unix_millisecond() -> u64 {
     unique_unix_millisecond()

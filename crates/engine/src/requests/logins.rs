@@ -15,7 +15,7 @@ pub type TokenId = [u8; 32];
 /// What a connection has authenticated with.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Login {
-    /// The token.
+    /// The id of the client token.
     pub token: TokenId,
     /// `None` if the token is unrestricted.
     pub rights: Option<Arc<Rights>>,
@@ -28,8 +28,8 @@ impl Login {
     }
 
     /// Whether an open session may switch from this login to `present`, its token's current login.
-    /// A token that was removed from its application may still be accepted without restrictions,
-    /// but only for new sessions.
+    /// A restricted session never becomes unrestricted, even if its token has been removed from its
+    /// application and now gives new sessions full access.
     pub const fn may_become(&self, present: &Self) -> bool {
         self.rights.is_none() || present.rights.is_some()
     }
@@ -63,7 +63,7 @@ pub(crate) struct LoginIndex(u32);
 struct InUse {
     login: Login,
     session_count: u32,
-    /// When a review first found that the token had been removed. `None` while it is accepted.
+    /// When [`Logins::review`] first found the token removed. `None` while it is accepted.
     removed_at: Option<Instant>,
 }
 

@@ -102,8 +102,8 @@ pub enum EndReason {
     Shutdown,
     /// The server is stopping, and the client is not reading. The remaining replies are discarded.
     ShutdownTime,
-    /// The client has replaced this connection, as shown for example by a withdrawal over another
-    /// connection, or the operator has removed its token. The remaining replies are discarded.
+    /// The client appears to have replaced this connection (for example, it sent a withdrawal over
+    /// another one), or the operator has removed its token. The remaining replies are discarded.
     Withdrawn,
 }
 
@@ -227,7 +227,7 @@ pub struct Engine<L = Local> {
     queue_clock: QueueClock,
     allows_long_holds: bool,
     refused_renewal_count: u64,
-    /// When sessions may be ended again to free memory.
+    /// The earliest time at which [`Self::relieve`] may end more sessions to free memory.
     next_shedding_at: Instant,
 }
 
@@ -269,7 +269,8 @@ impl Engine {
         self.locks.lease_limit()
     }
 
-    /// Whether a state directory says how long the leases of earlier processes may run.
+    /// Whether the server has a state directory that records the longest lease, and so knows how
+    /// long leases granted before a restart may still run.
     #[doc(hidden)]
     pub fn records_leases(&self) -> bool {
         self.locks.records_leases()
@@ -301,13 +302,13 @@ impl<L: Locks> Engine<L> {
         }
     }
 
-    /// Reserves a session id for a new connection's hello. `random` makes the id unique, even
-    /// across processes. Returns `None` if all session indexes are in use.
+    /// Reserves a session id for a new connection's hello. `random` makes the id unlikely to
+    /// repeat, even across processes. Returns `None` if all session indexes are in use.
     pub fn reserve(&mut self, random: u64) -> Option<SessionId> {
         self.sessions.reserve(self.locks.unique_bits(random))
     }
 
-    /// Gives up a reserved session whose connection did not authenticate.
+    /// Frees a session that was reserved but never opened.
     pub fn cancel(&mut self, session: SessionId) {
         self.sessions.cancel(session);
     }

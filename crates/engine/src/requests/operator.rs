@@ -32,8 +32,9 @@ impl<L: Locks> Engine<L> {
         self.locks.key_log().expiries.take(now)
     }
 
-    /// Takes the busy keys that have to be logged. In a cluster, each is reported by the leader
-    /// that handled the failed acquires. Must be called regularly.
+    /// Takes the contended keys that are due to be logged because acquires timed out or found the
+    /// queue full. In a cluster, each is reported by the leader that handled those acquires. Must
+    /// be called regularly.
     #[doc(hidden)]
     pub fn take_busy_keys(&mut self, now: Instant) -> Vec<BusyKey> {
         self.locks.identify_holders(&self.sessions);
@@ -48,9 +49,8 @@ impl<L: Locks> Engine<L> {
         skipped.map(|(session, silence)| (self.holders().of_session(session), silence)).collect()
     }
 
-    /// Records the address of a new session's client. Remembering disconnected clients uses the
-    /// memory budget for locks, so if `is_memory_short`, the previous client with this session
-    /// index is forgotten.
+    /// Records the address of a new session's client. If `is_memory_short`, also forgets the
+    /// previous client with this session index, because its record takes memory away from locks.
     #[doc(hidden)]
     pub fn record_client(
         &mut self,

@@ -36,7 +36,7 @@ impl Outgoing {
         assert!(size <= self.unwritten().len(), "more bytes written than queued");
         self.written += size;
         if self.written == self.frames.len() {
-            // Frees the buffer, so that idle connections own no memory.
+            // Free the buffer, so that idle connections don't keep it allocated.
             *self = Self::default();
         } else if self.written >= COMPACT_SIZE_BYTES {
             let whole = frames(&self.frames)

@@ -41,7 +41,7 @@ pub(crate) struct PersistedLimits {
     /// No grant exceeds these limits. The limits on disk are at least as high.
     persisted: Persisted,
     is_writing_failing: bool,
-    /// The longest lease requested since the last review that the recorded limits did not cover.
+    /// The longest lease among the requests that needed higher limits. Reset by [`Self::review`].
     lease_seconds_wanted: u8,
     /// Whether the lease limit has been lowered in memory, but not yet on disk.
     is_lowered: bool,
@@ -118,7 +118,7 @@ impl PersistedLimits {
         self.is_writing_failing.then_some(limit)
     }
 
-    /// The limits for a successor after an orderly stop.
+    /// The limits to save on a clean shutdown, with the token ceiling lowered to the last token.
     pub(crate) fn last(&self, token_last: u64) -> Persisted {
         Persisted { token_ceiling: token_last, ..self.persisted }
     }

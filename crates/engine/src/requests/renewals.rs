@@ -45,7 +45,7 @@ impl<L: Locks> Engine<L> {
             return true;
         }
 
-        // Naming one key renews its whole set, so check the rights for every key of the grant.
+        // A renewal names one key but renews the whole grant, so check the rights for all its keys.
         let keys = || [key].into_iter().chain(self.locks.table().keys_of_grant(token.get(), key));
         if let Some(rights) = rights
             && let Some(key) = keys().find_map(|key| rights.foreign(Keys::One(key)))

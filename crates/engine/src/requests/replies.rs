@@ -30,7 +30,8 @@ pub(crate) struct Current<'a> {
 #[derive(Debug)]
 pub(crate) struct Grants {
     pub(crate) token_last: u64,
-    /// The owners and tokens of grants that went to frozen waiters, and have yet to be revoked.
+    /// The owners and tokens of grants that have yet to be revoked, because they went to waiters
+    /// whose clients are frozen (silent for too long).
     pub(crate) skipped: VecDeque<(Owner, u64)>,
 }
 

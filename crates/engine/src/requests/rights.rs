@@ -8,7 +8,8 @@ pub struct Rights {
     name: Box<str>,
     /// The allowed key prefixes, sorted. None starts with another, so at most one matches a key.
     prefixes: Vec<Box<[u8]>>,
-    /// The prefixes that fit into a `u128`, also sorted. Most applications have no longer ones.
+    /// The prefixes that fit into a `u128`, also sorted. For most applications, that is all of
+    /// them.
     short: Vec<ShortPrefix>,
     connection_count_max: Option<u32>,
 }

@@ -15,7 +15,7 @@ const _: () =
     assert!(CAUGHT_UP_LAG_ENTRIES_MAX as usize * 2 * ENTRY_SIZE_BYTES_MAX <= LOG_SIZE_BYTES_MAX);
 
 impl<M: StateMachine> RaftLog<M> {
-    /// Drops applied entries that no peer is likely to need.
+    /// Drops old applied entries, keeping those that peers need as far as the size limit allows.
     pub(super) fn compact(&mut self) {
         if self.raft.store().size_bytes() <= LOG_KEPT_SIZE_BYTES {
             return;

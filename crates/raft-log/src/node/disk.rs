@@ -63,8 +63,8 @@ impl<M: StateMachine> RaftLog<M> {
         self.run_until_idle(machine, out);
     }
 
-    /// Whether every entry is on disk. Until then, new proposals would have to wait for the next
-    /// write anyway, so the caller should batch them.
+    /// Whether every entry is on disk. While this is `false`, the caller should batch its
+    /// proposals, since they would have to wait for the next write anyway.
     pub fn is_written(&self) -> bool {
         self.raft.raft.raft_log.persisted >= self.raft.store().last()
     }

@@ -44,7 +44,7 @@ pub(crate) struct WaiterLine {
 #[derive(Clone, Debug, Default, Deserialize, Serialize)]
 pub(crate) struct ClientFields {
     pub(crate) client: Option<SocketAddr>,
-    /// The application in the rights file whose token the client authenticated with.
+    /// The application that the client's token belongs to. Also `None` for an unrestricted token.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) application: Option<String>,
     /// The name that the client has given itself.

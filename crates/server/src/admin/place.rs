@@ -1,5 +1,5 @@
 //! The default path of the admin socket, in a directory that only the current user can open. The
-//! commands derive the same path, so they need no setting either.
+//! server and the admin commands derive the same path, so it needn't be configured.
 
 use crate::config::Settings;
 use crate::os::admin_socket::{is_private, user_id};
@@ -28,8 +28,8 @@ pub(crate) fn default_path(settings: &Settings) -> Option<PathBuf> {
 }
 
 /// Chooses the socket for a command when none is configured. Prefers the user's `own` socket, and
-/// falls back to the packaged service's socket only for the default address. The `service` path can
-/// be trusted, because only root and the service's user can create a file there.
+/// falls back to the packaged service's socket only if `own` has the default name. The `service`
+/// path can be trusted, because only root and the service's user can create a file there.
 pub(crate) fn find(own: PathBuf, service: &Path) -> PathBuf {
     let is_service = own.ends_with(DEFAULT_NAME) && !own.exists() && service.exists();
     if is_service { service.to_owned() } else { own }
