@@ -103,8 +103,8 @@ pub(crate) fn issue(
 ) -> Result<u64, String> {
     let now = unix_milliseconds() / 1_000;
     let ca = match ca_directory {
-        // Catch a secret that was passed as the path by mistake. With a file name appended, a token
-        // would no longer be recognised, and would appear in error messages.
+        // Catch a secret that was passed as the path by mistake. Once a file name is appended,
+        // `visible_path` can no longer recognise a token and hide it from error messages.
         Some(path) if is_misplaced_secret(path) => {
             return Err(format!("--authority: {}; name the CA's directory", visible_path(path)));
         }

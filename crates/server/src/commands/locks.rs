@@ -18,7 +18,7 @@ use ticketing_wire_codec::check_key;
 
 /// Refresh interval of `--watch`.
 const WATCH_PAUSE: Duration = Duration::from_secs(1);
-/// How many lines fit on a screen. This is the default of `--limit` with `--watch`.
+/// Default of `--limit` with `--watch`, chosen so that the list fits on a screen.
 const WATCH_LIMIT: usize = 20;
 /// To bound memory use, an incoming key list is sorted and truncated to `--limit` whenever it
 /// reaches twice that limit or twice this count, whichever is larger.

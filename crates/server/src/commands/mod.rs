@@ -1,4 +1,4 @@
-//! The commands of `ticketing-server` other than serving.
+//! The subcommands of `ticketing-server`.
 
 pub(crate) mod admin_client;
 mod admin_socket;

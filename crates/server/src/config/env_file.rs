@@ -34,8 +34,8 @@ pub(crate) fn env_file_flag() -> Arg {
 /// from.
 #[derive(Clone, Debug, Default)]
 pub struct EnvFiles {
-    /// The `TICKETING_*` variables of all files, by name. [`Self::add_flags`] drops the unused
-    /// ones.
+    /// The `TICKETING_*` variables of all files, by name. [`Self::add_flags`] keeps only those that
+    /// it turns into flags.
     variables: BTreeMap<String, Variable>,
     warnings: Vec<String>,
 }
@@ -188,8 +188,8 @@ impl EnvFiles {
         self.variables.get(name).map(|variable| &*variable.place)
     }
 
-    /// Whether the value is quoted or escaped so that no program would expand a placeholder such as
-    /// `${NAME}` in it.
+    /// Whether the variable's value is quoted or escaped so that a placeholder in it, such as
+    /// `${NAME}`, is meant literally.
     pub(super) fn is_literal(&self, name: &str) -> bool {
         self.variables.get(name).is_some_and(|variable| variable.is_literal)
     }

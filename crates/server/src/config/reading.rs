@@ -23,7 +23,8 @@ pub struct Reading<P> {
     pub faults: Vec<ConfigError>,
 }
 
-/// Parses the arguments into `P`, a clap parser that contains [`Settings`]. For `--help` and
+/// Parses the arguments and the process's environment into `P`, a clap parser that contains
+/// [`Settings`]. `variables` is only checked for mistakes, such as unknown names. For `--help` and
 /// `--version`, prints the text and exits.
 pub fn read<P: Parser>(
     arguments: impl Iterator<Item = OsString>,
@@ -149,8 +150,8 @@ fn with_settings_first(
     first.into_iter().chain(rest).chain(arguments).collect()
 }
 
-/// Removes the setting that caused `error`, so that parsing can be retried to find more errors.
-/// `None` if the error isn't about a setting.
+/// Removes the setting or the `requires` rules behind `error`, so that parsing can be retried to
+/// find more errors. `None` if the error is about neither a setting nor a missing argument.
 fn without_fault(
     command: Command,
     arguments: &mut Vec<OsString>,

@@ -4,8 +4,8 @@ use std::net::IpAddr;
 
 const PROTOCOLS: [&str; 3] = ["TCP", "UDP", "SCTP"];
 
-/// Whether Kubernetes has set this variable to describe a Service. The value is checked too, so
-/// that a user's `TICKETING_PORT=5225` is still reported as an unknown setting.
+/// Whether this looks like a variable that Kubernetes sets to describe a Service. For ambiguous
+/// names the value decides, so a user's `TICKETING_PORT=5225` is still reported as unknown.
 pub(super) fn is_service_link(name: &str, value: &str) -> bool {
     let is_port = |text: &str| text.parse::<u16>().is_ok();
     let is_host = value.parse::<IpAddr>().is_ok();

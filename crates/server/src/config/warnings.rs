@@ -48,8 +48,8 @@ impl Settings {
     }
 
     /// The prefix for a warning about a setting: its env file and line, if any, and its name.
-    /// `None` suppresses the warning, because the quoting shows that a placeholder is meant
-    /// literally.
+    /// Returns `None` to suppress the warning if the value contains a placeholder such as `${NAME}`
+    /// that the env file quotes as literal text.
     fn place(&self, name: &str, value: &str) -> Option<String> {
         match self.env_files.place_of(name) {
             _ if self.env_files.is_literal(name) && has_placeholder(value) => None,

@@ -143,9 +143,9 @@ impl Servers {
         };
         for settings in &plan.servers {
             let server = Server::bind_reserved(settings, &mut plan.ports)?;
-            // The command may load a token or a token file from its own env file. We can't override
-            // both variables, because clients reject two token sources, so accept any token
-            // instead, unless `--tls` requires a specific one.
+            // The user's command may load `TICKETING_TOKEN` or `TICKETING_TOKEN_FILE` from its own
+            // env file. We can't override both, because clients reject two token sources. So accept
+            // any token, unless `--tls` requires a specific one.
             if !arguments.command.is_empty() {
                 server.ignore_tokens_unless_required();
             }

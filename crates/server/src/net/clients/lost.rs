@@ -21,15 +21,16 @@ use tokio::time::sleep;
 
 /// How many times a client renews a long hold per lease period.
 const RENEWALS_PER_LEASE: u32 = 3;
-/// How late a renewal must be to count as overdue. A client waits 2.5 s before it reconnects.
+/// How late a renewal must be to count as overdue. This is less than the 2.5 s for which a client
+/// waits for an answer before it reconnects.
 const LATENESS_MAX: Duration = Duration::from_secs(1);
-/// The longest that a healthy cluster takes from receiving a renewal to applying it.
+/// How long a healthy cluster is assumed to take at most from receiving a renewal to applying it.
 const COMMIT_TIME_MAX: Duration = Duration::from_millis(200);
 /// How many connections a search may close per overdue hold, which is as many as one client opens
 /// to a single server.
 const CONNECTIONS_PER_HOLD_MAX: usize = 2;
-/// How long to keep searching for lost connections after refusing a client, whose reconnect
-/// back-off is at most 3.2 s before jitter.
+/// How long to keep searching for lost connections after refusing a client. This exceeds the
+/// client's longest reconnect back-off, which is 3.2 s before jitter.
 const SEARCH_TIME: Duration = Duration::from_secs(4);
 /// Shortest pause between two searches.
 const SEARCH_PAUSE_MIN: Duration = Duration::from_millis(250);
@@ -159,8 +160,8 @@ fn make_room(shared: &Shared, application: Option<&Rights>, holds: &[Hold]) {
     }
 }
 
-/// Picks the connections to close: first those that acquired or last renewed an overdue hold, then
-/// the same host's connections that have been silent longest.
+/// Picks the connections to close: first those that acquired an overdue hold or appear to have
+/// renewed it last, then the same host's connections that have been silent longest.
 fn choose(holds: &[&Hold], connections: &[Heard]) -> Vec<Heard> {
     let mut hosts = BTreeMap::<_, Overdue>::new();
     let mut punctual = HashMap::new();
