@@ -100,7 +100,7 @@ impl Hello {
     }
 }
 
-/// Returns the message that the client signs with HMAC-SHA-256 and its token.
+/// Returns the message that the client signs with HMAC-SHA-256, using the client token as the key.
 pub fn proof_message(
     hello: &Hello,
     fingerprint: &[u8; FINGERPRINT_SIZE_BYTES],

@@ -35,11 +35,12 @@ pub enum Operation<'a> {
         /// The keys to acquire.
         keys: Keys<'a>,
     },
-    /// Releases one key (`R`) or a set of keys (`G`).
+    /// Releases one key (`R`) or a set of keys (`G`). An `R` can also carry a
+    /// [`Withdrawal`](crate::Withdrawal).
     Release {
-        /// The grant's token.
+        /// The grant's token. In a withdrawal, the request id of the acquire.
         token: Token,
-        /// The grant's keys.
+        /// The grant's keys. In a withdrawal, one key that identifies the acquire's connection.
         keys: Keys<'a>,
     },
 }
@@ -95,8 +96,8 @@ impl ExactSizeIterator for SetKeys<'_> {}
 
 /// Decodes the request frame at the start of `bytes`.
 ///
-/// Checks the body length as soon as the header is complete, so an invalid frame is rejected before
-/// its body arrives.
+/// An invalid body length is rejected as soon as the header is complete, without waiting for the
+/// body.
 ///
 /// # Errors
 /// Returns a [`RequestFault`] if the server must close the connection. An invalid value in a

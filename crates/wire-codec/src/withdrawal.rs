@@ -1,6 +1,6 @@
 //! The frame that withdraws an acquire. It is encoded as a release (`R`) whose token is the
-//! acquire's request id, and whose key identifies its connection.
-//! See "Withdraw" in the client protocol.
+//! acquire's request id, and whose key identifies the connection that carried the acquire. See
+//! "Withdraw" in the client protocol.
 
 use crate::id::{RequestId, Token};
 use crate::limits::{NONCE_SIZE_BYTES, TOKEN_MIN, WITHDRAWAL_KEY_SIZE_BYTES};

@@ -46,7 +46,7 @@ pub(crate) struct Launcher(Inherited);
 
 impl Launcher {
     pub(crate) fn new(inherited: Inherited) -> io::Result<Self> {
-        // SAFETY: an all-zero `sigaction` is valid, and the handler only modifies atomics.
+        // SAFETY: an all-zero `sigaction` is valid, and the handler is async-signal-safe.
         unsafe {
             // While CHLD is ignored, the kernel discards the exit status of children.
             libc::signal(libc::SIGCHLD, libc::SIG_DFL);
@@ -82,7 +82,7 @@ impl Launcher {
         let mut input = watcher.as_ref().map(|watcher| watcher.input.try_clone()).transpose()?;
         let prepare = move || {
             let _ = process::setrlimit(Resource::Nofile, self.0.open_files);
-            // The child sends its id to the watcher before `exec`, so it never runs unwatched.
+            // Send the id before `exec`, so the watcher has it by the time the command runs.
             let id = process::getpid().as_raw_pid();
             let target = if has_own_group { -id } else { id };
             input.as_mut().map_or(Ok(()), |input| writeln!(input, "{target}"))

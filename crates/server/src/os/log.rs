@@ -139,8 +139,8 @@ impl Write for LineWriter<'_> {
 }
 
 impl Batch {
-    /// Queues a line, or drops it if the batch is full. After that, all further lines for this
-    /// batch are dropped too, so that they form a single gap.
+    /// Queues a line, or drops it if it doesn't fit. Once a batch has dropped a line, it drops all
+    /// later ones too, so that they form a single gap.
     fn push(&mut self, line: &[u8]) {
         if self.missing_after > 0 || self.text.len() + line.len() > LOG_SIZE_BYTES_MAX {
             self.missing_after += 1;

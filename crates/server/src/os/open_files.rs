@@ -4,7 +4,7 @@ use crate::limits::{DESCRIPTOR_RESERVE_COUNT, LINGER_COUNT_MAX, UNAUTHENTICATED_
 use crate::os::system::{file_limit, raise_to};
 use tracing::warn;
 
-/// The maximum number of connections of each kind. These limits leave enough file descriptors for
+/// The maximum number of client connections in each state. These limits leave file descriptors for
 /// everything else, especially the links between cluster nodes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct ConnectionLimits {

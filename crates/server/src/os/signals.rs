@@ -63,7 +63,7 @@ pub(crate) fn ignore_early_reloads() {
 /// Leaves the caller's process group, so that signals for its job, such as Ctrl-C, don't reach this
 /// process. Signals sent directly to this process still stop it.
 pub(crate) fn leave_job(_stops: &mut Vec<Signal>) {
-    // Outside the foreground job, writing the log to the terminal could stop this process.
+    // Outside the foreground job, writing the log to the terminal could suspend this process.
     ignore_signal(libc::SIGTTOU);
     // This only fails for a session leader, which already has its own process group.
     let _ = rustix::process::setpgid(None, None);

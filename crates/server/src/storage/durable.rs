@@ -62,7 +62,7 @@ pub(crate) fn explain(directory: &Path, error: OpenError) -> StateError {
     of_single(Names::single(directory).explain(error))
 }
 
-/// Checks that the log has no newer format. Changes nothing.
+/// Fails if the log was written in a newer format. Changes nothing.
 pub(crate) fn check_log_version(directory: &Path) -> Result<(), StateError> {
     Names::single(directory).check_version().map_err(of_single)
 }
@@ -116,8 +116,8 @@ impl Files for DurableFiles {
         Ok(!self.state.is_lost() && self.log.is_in_place()?)
     }
 
-    /// Rewrites `state` before the log. If the server crashes in between, the next one finds
-    /// `state` without a log, and waits for the old leases.
+    /// Rewrites `state` and reopens the directory. If the server crashes before it has rewritten a
+    /// lost log, the next run finds `state` without a log, and waits for the old leases.
     fn open_again(&mut self) -> io::Result<Self> {
         self.state.write_in_log(self.token_floor).map_err(io::Error::other)?;
         let files = Self::new(self.state.clone()).map_err(io::Error::other)?;

@@ -1,13 +1,13 @@
 //! The locks that another server or cluster has left in a state directory.
 //!
-//! When an operator changes the number of nodes, the new identity begins without the locks of the
-//! old one, although their holders may still be at work. So it grants nothing until those leases
-//! must be over. Saved leases do not age while no server runs.
+//! Changing the number of nodes takes a new cluster identity, which starts without the old locks,
+//! although their holders may still be working. So the new cluster grants nothing until those
+//! leases must be over. Saved leases do not age while no server runs.
 //!
-//! Not every case can be detected. A follower that lagged lacks the latest grants. A node of 0.1.2
-//! or earlier did not record that it ran after a single server, such as the one that the package
-//! starts. And the nodes of an earlier identity resume from their own files, so they ignore the
-//! files of a cluster that ran in between.
+//! Not every case can be detected. A follower that lagged lacks the latest grants. A node of
+//! version 0.1.2 or earlier did not record that it ran after a single server, such as the one
+//! started by installing the OS package. And the nodes of an earlier identity resume from their own
+//! files, so they ignore the files of a cluster that ran in between.
 
 use super::directory::{PREFIX_OF_MARKERS, StateError};
 use super::node_files::{Names, NodeFiles};
@@ -27,8 +27,8 @@ use ticketing_lock_core::{Instant, Loader, lease_time};
 
 /// The numbers of slots that a cluster can have.
 const SLOT_COUNTS: [u8; 2] = [3, 5];
-/// A fixed seed is enough here, because these tables are read once and get no new keys from
-/// clients.
+/// The hash seed for loading another server's lock table. A fixed seed is enough, because that
+/// table is read once and gets no new keys from clients.
 const HASH_SEED: [u8; 16] = [0; 16];
 const LONGEST_LEASE: Duration = lease_time(LEASE_SECONDS_MAX);
 
@@ -41,8 +41,8 @@ pub(crate) struct ForeignLocks {
 }
 
 impl ForeignLocks {
-    /// Finds the foreign locks that a cluster node must wait for. There are none once it may have
-    /// been a member, because its cluster already waited when it first started.
+    /// Finds the foreign locks that a cluster node must wait for. Returns `None` if the node may
+    /// already have been a member, because its cluster waited for them on its first start.
     ///
     /// # Errors
     /// If the directory belongs to the same id with another number of slots.
@@ -68,9 +68,9 @@ impl ForeignLocks {
     /// token.
     ///
     /// A single server has no identity, so having its own files doesn't prove that it ran last.
-    /// Tokens show the order, because each of its runs starts above the clock, and a node records
-    /// [`token_after_single`]. The server must continue above the returned token, so that it waits
-    /// only once.
+    /// Fencing tokens show who did, because a single server seeds its tokens from the clock, and a
+    /// node records [`token_after_single`]. The server must continue above the returned token, so
+    /// that it waits only once.
     pub(crate) fn of_single(path: &Path) -> Option<(Self, u64)> {
         let own = single::recorded_token(path);
         let token_of = |names: &Names| {

@@ -60,8 +60,9 @@ struct Places {
     /// Connections whose TLS handshake the server hasn't signed yet, or all if TLS is off.
     unsigned: Group,
     signed: Group,
-    /// The recent excess of slow handshakes over fast ones, up to [`CROWD_SLOW_COUNT_MIN`]. Counts
-    /// clients that authenticate during a burst, while their source is next to lose a connection.
+    /// Rises with each slow handshake, up to [`CROWD_SLOW_COUNT_MIN`], and falls with each fast
+    /// one. Only counts clients that authenticate during a burst, while their source address is
+    /// next to lose a connection.
     slow_count: usize,
     /// Until this time, accepting pauses whenever too many handshakes are pending.
     pause_end: Option<Instant>,
@@ -76,8 +77,9 @@ struct Group {
     ranks: BTreeMap<Rank, Source>,
 }
 
-/// Orders sources by their number of connections, then by the standing of the connection that they
-/// would lose first. Each standing has its own sequence number, so ranks are unique.
+/// Orders source addresses for displacement: by their number of connections, then by the
+/// [`Standing`] of the connection that they would lose first. Its sequence number makes each rank
+/// unique.
 type Rank = (usize, Reverse<Standing>);
 
 #[derive(Debug, Default)]
@@ -92,7 +94,7 @@ struct Entry {
     place_count: usize,
     /// When the connection's [`Standing`] last changed.
     since: Instant,
-    /// Dropping it tells the connection's task to end.
+    /// Dropping this sender tells the connection's task to end.
     _displaced: oneshot::Sender<Infallible>,
 }
 

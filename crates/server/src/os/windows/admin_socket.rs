@@ -1,4 +1,4 @@
-//! Stubs for the admin socket. Windows has none, because its access control uses Unix permissions.
+//! Stubs for the admin socket, which relies on Unix permissions and so doesn't exist on Windows.
 
 use std::fs::Metadata;
 use std::io::{self, ErrorKind};

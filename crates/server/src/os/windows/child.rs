@@ -1,4 +1,4 @@
-//! Runs the command of `dev -- COMMAND`. It shares our console, so events need no forwarding.
+//! Runs the command of `dev -- COMMAND`. It shares our console, so Ctrl-C needs no forwarding.
 
 use super::signals::{Signal, Signals};
 use std::io::{self, ErrorKind};

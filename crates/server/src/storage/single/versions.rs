@@ -1,10 +1,10 @@
 //! Recognises a single server's files in a newer format, which must not be overwritten.
 //!
-//! | file | begins with | version |
+//! | file | begins with | current version |
 //! |---|---|---|
-//! | `state` | the line `ticketing-server state VERSION` | 2, or 3 beside a log |
+//! | `state` | the line `ticketing-server state VERSION` | 2, or 3 if the locks are in a log |
 //! | `locks` | its version, u32 | 1, or 2 with long holds |
-//! | `clients` | a client; from version 2 on, the line `ticketing-server clients VERSION` | 1 |
+//! | `clients` | a record; from version 2 on, the line `ticketing-server clients VERSION` | 1 |
 //!
 //! Every future format must begin in the same way, and keep the checksum of the whole file or of
 //! its first sector. A file without a valid checksum is damaged, whatever version it claims.
