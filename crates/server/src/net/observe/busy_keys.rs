@@ -1,4 +1,4 @@
-//! Logs the keys for which acquires have timed out or were refused.
+//! Logs the busiest of the keys for which acquires have timed out or found the queue full.
 
 use super::expiries;
 use crate::clock::unix_milliseconds;

@@ -116,7 +116,7 @@ async fn authenticate(
         Some(config) => {
             let mut socket = Socket::new(stream)?;
             // Lift the limit on unauthenticated input, because peer certificates may be large.
-            // rustls still limits their size, and only a few handshakes can run at once.
+            // rustls still limits their size, and the number of handshakes is limited too.
             socket.lift_allowance();
             Box::new(tls::accept(config.server(), socket, &peers.threads, place, 1).await?)
         }

@@ -51,7 +51,7 @@ pub(super) async fn maintain_link(peers: Arc<Peers>, slot: u8) {
 }
 
 /// Connects to a peer and authenticates. During a token rotation the peer may know only one of this
-/// node's tokens, so all are tried as written, and then cleaned up (without quotes, for example).
+/// node's tokens, so they are tried in turn: first as written, then without stray quotes or blanks.
 pub(super) async fn open(
     peers: &Peers,
     slot: u8,

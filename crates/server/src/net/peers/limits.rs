@@ -19,7 +19,8 @@ pub(super) const GATHER_POLL_COUNT_MAX: usize = 5;
 /// A leader stops polling for more requests once it has been gathering an entry for this long.
 pub(super) const GATHER_TIME_MAX: Duration = Duration::from_millis(1);
 
-/// Time limit for the lookup of a peer's name. The resolver asks the next name server after 5 s.
+/// Time limit for the DNS lookup of a peer. It leaves time for several name servers, because
+/// resolvers typically wait 5 s before they try the next one.
 pub(super) const LOOKUP_TIME_MAX: Duration = Duration::from_secs(30);
 /// Maximum number of resolved addresses to try for one peer.
 pub(super) const ADDRESS_COUNT_MAX: usize = 16;
@@ -43,10 +44,10 @@ pub(super) const PEER_UNACKNOWLEDGED_TIME_MAX: Duration = Duration::from_secs(4)
 /// nothing on a link and would not notice a lost host otherwise.
 pub(super) const PEER_PROBE_PAUSE: Duration = Duration::from_secs(2);
 /// Number of unanswered TCP keepalive probes after which an idle link is closed. On Linux,
-/// `PEER_UNACKNOWLEDGED_TIME_MAX` takes precedence.
+/// `PEER_UNACKNOWLEDGED_TIME_MAX` takes precedence, and Windows keeps its default.
 pub(super) const PEER_PROBE_COUNT: u32 = 3;
-/// Maximum number of unauthenticated connections on the peer port. At the limit, a new connection
-/// displaces one from the address that has the most.
+/// Maximum number of unauthenticated connections on the peer port. If another arrives at the limit,
+/// the address with the most connections loses one.
 pub(super) const UNAUTHENTICATED_PEER_COUNT_MAX: usize = 64;
 // The reserve of file descriptors must also cover links, snapshot connections and the server's
 // basic needs.

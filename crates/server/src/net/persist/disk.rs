@@ -129,7 +129,7 @@ impl Disk {
     async fn run<T: Send + 'static>(&self, job: impl FnOnce(&StateDir) -> T + Send + 'static) -> T {
         let (sender, receiver) = oneshot::channel();
         let job = move |state: &StateDir| {
-            // The result is not needed if the server has stopped meanwhile.
+            // Sending fails if the caller has stopped waiting, as it may during shutdown.
             let _ = sender.send(job(state));
         };
         let queued = self.jobs.send(Box::new(job));

@@ -106,7 +106,7 @@ impl<F: Files + Send + 'static> NodeDisk<F> {
         last: impl FnOnce(F) -> T + Send + 'static,
     ) -> T {
         let (sender, receiver) = oneshot::channel();
-        // The result is not needed if the server has stopped meanwhile.
+        // The result is discarded if the caller has stopped waiting for it.
         let queued = self.last.send(Box::new(move |files| drop(sender.send(last(files)))));
         assert!(queued.is_ok(), "the thread runs until it has its last job");
         self.thread.unpark();

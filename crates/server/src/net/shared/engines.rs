@@ -204,7 +204,7 @@ impl Engines {
         }
     }
 
-    /// How much longer a single server must wait for leases from its previous run to expire.
+    /// How much longer a single server must wait at startup, usually for old leases to expire.
     pub(crate) fn time_to_active(&self, now: Instant) -> Duration {
         match self {
             Self::Cluster(engine) if engine.is_single() => engine.time_to_active(now),

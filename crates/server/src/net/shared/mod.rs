@@ -189,8 +189,9 @@ impl Shared {
         Ok(())
     }
 
-    /// Applies each token's current rights to its open sessions. If `grace` is set, also ends the
-    /// sessions whose token was removed at least that long ago, and returns their clients.
+    /// Applies each token's current rights to its open sessions, but treats a token that has left
+    /// the rights file as removed. If `grace` is set, also ends the sessions whose token was
+    /// removed at least that long ago, and returns their clients.
     pub(crate) fn review_logins(
         &self,
         accepted: &dyn Fn(&TokenId) -> Option<Login>,
@@ -389,7 +390,7 @@ impl Shared {
         self.lock().engine.counters()
     }
 
-    /// How much longer a single server must wait for leases from its previous run to expire.
+    /// How much longer a single server must wait at startup, usually for old leases to expire.
     pub(crate) fn time_to_active(&self) -> Duration {
         let state = self.lock();
         state.engine.time_to_active(self.clock.now())
@@ -453,7 +454,7 @@ impl Shared {
     }
 
     fn lock(&self) -> MutexGuard<'_, State> {
-        // A panic ends the process (see `main`), so the lock is poisoned only while it exits.
+        // Ignore poisoning, because the server program aborts on any panic (see `stop_on_panic`).
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
@@ -466,7 +467,7 @@ impl State {
             return Duration::ZERO;
         }
         // Both the connections and the timer task call this, so a long delay means that the whole
-        // process was paused.
+        // server has stalled, for example because the process was paused.
         let delay = self.due_at.max(self.timeouts_handled_at).until(now);
         if delay >= PROCESS_PAUSE_TIME_MIN {
             self.engine.restart_deadlines(now);

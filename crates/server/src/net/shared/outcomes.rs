@@ -138,7 +138,7 @@ pub(crate) struct Outcomes([Tally; Outcome::ALL.len()]);
 #[derive(Debug, Default)]
 struct Tally {
     count: AtomicU64,
-    /// The first occurrence since this outcome was last logged.
+    /// An occurrence of this outcome to show in its next log line.
     example: Mutex<Option<Example>>,
 }
 

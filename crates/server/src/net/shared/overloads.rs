@@ -4,7 +4,7 @@ use crate::limits::{PAGE_BUSY_KEY_COUNT_MAX, PAGE_EVENT_MERGE_TIME};
 use std::sync::{Arc, Mutex, PoisonError};
 use ticketing_engine::requests::clients::ClientInfo;
 
-/// A period during which acquires of one key kept timing out or being refused.
+/// A period during which acquires of one key timed out or found its queue full.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Overload {
     /// When this overload was last logged.
@@ -12,7 +12,7 @@ pub(crate) struct Overload {
     pub(crate) key: Arc<str>,
     pub(crate) timeout_count: u64,
     pub(crate) refusal_count: u64,
-    /// The length of the longest queue. `holder` held the key at that moment.
+    /// The key's longest queue length seen during this overload. `holder` held the key then.
     pub(crate) waiter_count: u32,
     pub(crate) holder: ClientInfo,
 }

@@ -6,7 +6,7 @@ use tokio::sync::Semaphore;
 use tokio::task::yield_now;
 
 /// The queue in which connections wait when they have more input than they may process at once.
-/// Other long jobs, such as table scans, also wait here between batches.
+/// Some other long jobs, such as counting each client's keys, also wait here between batches.
 #[derive(Debug)]
 pub(crate) struct Turns {
     first: Semaphore,

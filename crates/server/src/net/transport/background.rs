@@ -1,4 +1,4 @@
-//! Background threads for the cryptography in TLS handshakes. A signature takes milliseconds,
+//! Background threads for the cryptography in TLS handshakes. A signature can take milliseconds,
 //! during which an I/O thread could serve thousands of requests.
 
 use super::fair_queue::{FairQueue, Turn};

@@ -12,7 +12,7 @@ const FOR_EVER: Duration = Duration::from_secs(u32::MAX as u64);
 /// throughput to a third on a shared core.
 ///
 /// # Errors
-/// If the system refuses another thread or file descriptor.
+/// If tokio can't set up its I/O driver, for example for lack of file descriptors.
 pub fn runtime(thread_count: usize) -> io::Result<Runtime> {
     let mut builder = if thread_count == 1 {
         Builder::new_current_thread()

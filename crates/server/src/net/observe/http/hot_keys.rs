@@ -155,9 +155,9 @@ impl HotKey {
     }
 }
 
-/// Whether the waiters at the front of the key's queue are all standbys, that is, long waits behind
-/// a long hold. The protocol doesn't mark long waits, so we recognise them by their requests for
-/// the maximum wait time.
+/// Whether the waiters at the front of the key's queue are all standbys: callers in a long wait for
+/// a key whose holder renews its lease. The protocol doesn't mark long waits, so any request with
+/// the maximum wait time counts as one.
 fn has_only_standbys(state: &KeyState<'_>, table: &LockTable, now: Instant) -> bool {
     if !state.holder.is_some_and(|holder| holder.is_long_hold) {
         return false;

@@ -205,8 +205,8 @@ impl Applications {
     /// previous application, `heir`, so each application gains access to the other's keys. Returns
     /// the heir's line number and an error message.
     ///
-    /// The sign of this mistake is that the heir now has a token of the deleted application. If the
-    /// tokens are gone too, the deletion was deliberate. If there were none, prefixes are compared.
+    /// The sign of this mistake is that the heir now has a token of the deleted application. If
+    /// that application had no tokens, the sign is that the heir has gained its prefixes.
     fn takeover(&self, heir: &Heir<'_>, before: &Self) -> Option<(usize, String)> {
         let Heir { section: heir, earlier, gone } = heir;
         let prefixes: BTreeSet<_> = heir.prefixes.iter().map(String::as_bytes).collect();
@@ -278,8 +278,8 @@ impl Applications {
         self.tokens.iter().find(|token| token.ids().any(|other| other == id))
     }
 
-    /// Finds the token that produced `proof`. Tries every token, so timing doesn't reveal
-    /// which matched.
+    /// Finds the token that produced `proof`. Checks the proof against every token, so the duration
+    /// of that check doesn't reveal which matched.
     pub(super) fn find(&self, message: &[u8], proof: &[u8; PROOF_SIZE_BYTES]) -> Option<Login> {
         let forms = self.tokens.iter().flat_map(|token| &token.forms);
         let matching = forms.filter(|(_, form)| form.accepts(message, proof));
@@ -301,7 +301,8 @@ fn rights_of(section: &Section) -> Result<Arc<Rights>, String> {
     Ok(Arc::new(Rights::new(name, prefixes.iter().map(String::as_str), *connection_count_max)))
 }
 
-/// Parses a token file. Errors omit the path, in case the operator wrote a token there by mistake.
+/// Parses a token file. If the file can't be read, the error omits its path, in case the operator
+/// wrote a token there by mistake.
 fn token_list(ReadFile { path, content }: &ReadFile) -> Result<TokenList, String> {
     let content = content.as_ref().map_err(|reason| {
         format!(

@@ -1,5 +1,5 @@
-//! Detects settings that differ between the nodes of a cluster. Clients would only notice such a
-//! difference after a leader change, which may be days later.
+//! Detects settings that differ between the nodes of a cluster. Clients may not notice such a
+//! difference until the leader changes, which can be days later.
 //!
 //! Each node reports one number per setting. For tokens and rights, the number is a short hash that
 //! is keyed with the peer token and never displayed, so it can't be used to guess tokens.

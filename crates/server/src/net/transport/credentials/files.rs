@@ -194,8 +194,8 @@ struct Condition {
     setting: &'static str,
     facts: Facts,
     warnings: Vec<String>,
-    /// Why the files cannot be used. The previous value then stays in force, though a rejected
-    /// rights file may still have revoked tokens.
+    /// Why the files cannot be used. The previous value then stays in force, though tokens deleted
+    /// from a rejected rights file may be revoked anyway.
     fault: Option<String>,
     /// How many of the certificate's expiry notices were already due at the last check.
     notice_count: usize,
@@ -361,7 +361,7 @@ fn read(file: File, size_bytes_max: u64) -> io::Result<Vec<u8>> {
     Ok(content)
 }
 
-/// Hashes the files' contents, so that changes can be detected without keeping secrets in memory.
+/// Hashes the files' contents, so that changes can be detected without another copy of the secrets.
 fn hash(files: &[ReadFile]) -> blake3::Hash {
     let mut hasher = blake3::Hasher::new();
     for file in files {

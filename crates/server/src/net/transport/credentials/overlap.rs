@@ -107,8 +107,8 @@ impl Overlap {
             }
         }
 
-        // An unrestricted token may have belonged to an application that now has no token. After a
-        // restart, the server can't tell, because it hasn't seen the earlier rights file.
+        // Warn about an application without tokens, in case its former token is still configured as
+        // an unrestricted one. The server can't rule that out if the edit came before its start.
         if let Some(name) = listed.without_token()
             && has_unknown
         {
