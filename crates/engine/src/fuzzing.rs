@@ -21,7 +21,7 @@ const SLOT: u8 = 2;
 const SLOT_COUNT: u8 = 3;
 /// The incarnation of every slot's process.
 const INCARNATIONS: [u64; SLOT_COUNT as usize] = [10, 11, 12];
-/// The group id of the golden vectors.
+/// The Raft group id. It matches that of the sample frames in `peer/tests.rs`.
 const GROUP: u64 = 0x0102_0304_0506_0708;
 /// Possible pauses before a frame.
 const PAUSES: [Duration; 4] = [

@@ -8,7 +8,7 @@ pub const WAITERS_PER_KEY_DEFAULT: u32 = 65_536;
 /// Slightly above the limit on pending requests in the official clients.
 pub const IN_FLIGHT_COUNT_DEFAULT: u32 = 16_512;
 /// Maximum number of unanswered acquires of all connections together. Each takes a few hundred
-/// bytes, so the limits per connection and per key do not bound memory by themselves.
+/// bytes, and the limits per connection and per key alone would allow far too many.
 pub const IN_FLIGHT_TOTAL_COUNT_MAX: u64 = 4_000_000;
 
 /// Time limit from the first byte of a frame to its last. A network outage of a few seconds must
@@ -79,8 +79,8 @@ pub const ORPHAN_COUNT_MAX: usize = 65_536;
 /// How long a leader or a voter must be missing before a node's status reports the problem. A
 /// normal election finishes sooner.
 pub const LEADERLESS_TIME_MAX: Duration = Duration::from_secs(3);
-/// Upper bound on the memory for one more key, assuming the longest name and including its share of
-/// the data structures' growth.
+/// The memory that a cluster budgets for one more key, allowing for the longest name and for the
+/// growth of the data structures.
 pub const KEY_MEMORY_SIZE_BYTES: usize = 400;
 /// A cluster ignores its free memory until the lock table reaches this size, counted in storage
 /// nodes (at least one per key). Connections and the log also use memory, so even a member without
@@ -95,7 +95,7 @@ pub const REPORT_PAUSE: Duration = Duration::from_millis(500);
 pub const SNAPSHOT_SLICE_NODE_COUNT: u32 = 16_384;
 /// Interval at which a process that is not a member sends its status to all slots.
 pub const STATUS_PAUSE: Duration = Duration::from_millis(100);
-/// A drain is complete only while every other node has confirmed it within this time.
+/// A drain only counts as complete if every other node confirmed it less than this long ago.
 pub(crate) const DRAIN_REPORT_TIME_MAX: Duration = Duration::from_secs(2);
 /// How long a request to begin or cancel a drain waits for a leader and a majority.
 pub const DRAIN_REQUEST_TIME_MAX: Duration = Duration::from_secs(10);
@@ -128,7 +128,7 @@ pub const LOG_SIZE_PER_STORED_SNAPSHOT: u64 = 2;
 /// between.
 pub const SNAPSHOT_PIECE_SIZE_BYTES: usize = 1 << 20;
 /// A write to the state directory that takes longer than this is reported as a failure. A single
-/// server then refuses the requests that depend on the write.
+/// server then refuses new requests that would have to wait for the disk.
 pub const DISK_TIME_MAX: Duration = Duration::from_secs(1);
 /// Pause before a failed write to the state directory is repeated.
 pub const DISK_RETRY_PAUSE: Duration = Duration::from_secs(1);
@@ -154,7 +154,8 @@ pub(crate) const SUCCESSOR_WAIT_TIME_MAX: Duration = Duration::from_millis(100);
 pub(crate) const PREDECESSOR_TIME: Duration = Duration::from_secs(10);
 /// For this long, a peer's report of its fitness to lead counts in the decision to step down.
 pub(crate) const FITNESS_TIME_MAX: Duration = Duration::from_millis(1_200);
-/// A leader may step down if followers redirect clients for this long, and none of them arrives.
+/// A leader may step down if followers redirect clients for this long while it hears from no client
+/// at all.
 pub(crate) const UNREACHABLE_TIME_MAX: Duration = Duration::from_secs(2);
 /// A commit time counts as clearly slower than another if it exceeds twice the other plus this
 /// margin.
@@ -175,7 +176,8 @@ pub(crate) const CONNECTION_PERCENT_MIN: u64 = 90;
 /// A leader counts as busy if it reads more than this from clients between two reports. Its
 /// measured round trips then include queueing delays that any other leader would have too.
 pub(crate) const BUSY_INPUT_SIZE_BYTES: u64 = 64 * 1024;
-/// A disk only counts as slow if all the syncs in its sample finished at most this long ago.
+/// A leader's last few disk syncs only count as evidence that it is slow if they all finished less
+/// than this long ago.
 pub(crate) const RECENT_SYNC_AGE_MAX: Duration = Duration::from_secs(3);
 
 /// A client only counts as cut off from the leader if a follower keeps redirecting it to the same
@@ -193,12 +195,12 @@ pub(crate) const REDIRECT_ROUND_COUNT_MIN: u32 = 3;
 pub(crate) const CUT_OFF_WARNING_TIME: Duration = Duration::from_secs(60);
 
 /// Number of the lock table's storage slots scanned per new session, to find the disconnected
-/// clients that still hold locks. The others are forgotten within two full scans after their
-/// session index is reused, so only about two of them linger per this many slots.
+/// clients that still hold locks. A client without locks is forgotten within two full scans after
+/// its session index is reused, so a faster scan keeps fewer such clients in memory.
 pub const CLIENT_SEARCH_STEP_COUNT: u32 = 64;
 
-/// Minimum silence before a waiter is skipped as frozen, however short its lease is. A live client
-/// sends a probe every second, and replaces a silent connection within 3.5 s.
+/// Minimum silence before a waiter is skipped as frozen, however short its lease is. While it
+/// waits, a live client probes every second, and replaces a silent connection within 3.5 s.
 pub(crate) const FROZEN_SILENCE_MIN: Duration = Duration::from_secs(5);
 /// The server normally handles its deadlines at least once a second. A gap this long means that the
 /// server itself was stalled, and may not have read what its clients sent.

@@ -84,14 +84,14 @@ pub(crate) struct Fitness {
     /// Whether the member has redirected requests, or refused them as unavailable, since its last
     /// periodic report.
     pub(crate) is_redirecting: bool,
-    /// Whether any redirected or refused request was a release, renewal or withdrawal, which shows
-    /// that its client has reached a leader before.
+    /// Whether any redirected or refused request was a release, renewal or withdrawal, which
+    /// suggests that its client has reached a leader before.
     pub(crate) redirects_holders: bool,
     /// Whether the member stepped down because no client could reach it, and has had no client
     /// since.
     pub(crate) is_unreachable: bool,
-    /// Whether the member declines to take over just because it is faster, as it does after an
-    /// operator's `step-down`.
+    /// Whether the member declines to take over from a slow leader, because an operator has
+    /// recently made it step down.
     pub(crate) declines: bool,
     /// Whether the member has recently stepped down because it was slow.
     pub(crate) was_slow: bool,
@@ -169,8 +169,9 @@ pub(crate) struct LeaseLimit {
     /// The demand's sequence number within its term.
     pub(crate) number: u64,
     pub(crate) seconds: u8,
-    /// Identifies the set of processes that have joined the cluster. 0 if a demand may not cover
-    /// all leases, or if the confirming member's state directory is out of date.
+    /// Identifies the set of processes that have joined the cluster. Only protocol version 4 uses
+    /// it. 0 if the sender can't vouch that `seconds` covers all of their leases, and in every
+    /// demand from a newer leader.
     pub(crate) joined: u64,
 }
 
@@ -195,8 +196,8 @@ pub struct Checksum {
 /// The parameters with which a cluster starts an epoch, agreed during the bootstrap.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct EpochStart {
-    /// Every fencing token of the epoch will be larger than this. 0 if the coordinator's version
-    /// doesn't send this field.
+    /// The epoch's fencing tokens start above this. 0 if the coordinator's version doesn't send
+    /// this field. A member that joins later stores the newest token at its admission instead.
     pub token_floor: u64,
     /// The longest lease that the previous epoch may have granted. 0 in the first epoch.
     pub(crate) old_lease_seconds: u8,
@@ -238,7 +239,7 @@ pub struct EpochRecord {
     pub leases: LeaseRecord,
 }
 
-/// The leases that the cluster has granted, as far as a state directory knows.
+/// The lease limit that a node of protocol version 4 has recorded in its state directory.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub struct LeaseRecord {
     /// Identifies the processes that had joined the cluster. 0 if the leases are not known.

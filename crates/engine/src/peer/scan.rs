@@ -1,7 +1,7 @@
 //! Counts the entries in a payload before it is decoded.
 //!
-//! An empty log entry takes two bytes on the wire and about a hundred in memory, so the size limit
-//! of a frame does not bound the memory for decoding it.
+//! An empty log entry takes two bytes on the wire and about a hundred in memory, so decoding an
+//! unchecked frame could take about fifty times the frame's size.
 
 use super::fault::PeerFault;
 

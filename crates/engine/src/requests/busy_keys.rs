@@ -74,7 +74,7 @@ impl BusyKey {
 pub(crate) struct BusyKeys {
     keys: Vec<BusyKey>,
     /// The end of the current counting period. A period only starts after a failure, so that a
-    /// burst on a quiet server produces a single log line.
+    /// short burst on a quiet server isn't split across two periods.
     period_end: Option<Instant>,
 }
 

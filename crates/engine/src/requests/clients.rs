@@ -64,7 +64,7 @@ pub struct ClientInfo {
     pub address: Option<SocketAddr>,
     /// The name that the client has sent. It is not verified, and may contain any character.
     pub name: Option<Arc<str>>,
-    /// The rights of the client's token. `None` if the token is unrestricted.
+    /// The rights of the client's token. `None` if they are unrestricted or unknown.
     pub rights: Option<Arc<Rights>>,
 }
 

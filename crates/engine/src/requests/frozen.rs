@@ -16,7 +16,8 @@ use ticketing_lock_core::{Instant, SessionId};
 /// Tracks how long a connection has been silent, and whether its client is expected to send probes.
 #[derive(Debug, Default)]
 pub(crate) struct Silence {
-    /// When the server last read from the connection, or last kept it waiting.
+    /// When the silence began. It restarts on input, and after any delay that the server caused,
+    /// such as a stall or a wait for the log.
     since: Instant,
     /// Whether the server has executed a probe from this connection.
     has_probed: bool,

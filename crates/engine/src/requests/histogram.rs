@@ -15,7 +15,7 @@ const BUCKET_COUNT: usize = u64::BITS as usize * PART_COUNT;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Histogram {
     /// Buckets `4 * n` to `4 * n + 3` evenly divide the range from 2^n to 2^(n+1) nanoseconds.
-    /// Samples below 8 ns are not placed exactly.
+    /// Samples below 4 ns are not placed exactly.
     counts: [u64; BUCKET_COUNT],
     /// Needs 128 bits, because a million continuously held locks would overflow 64 in five hours.
     sum_nanoseconds: u128,
@@ -55,7 +55,7 @@ impl Histogram {
     }
 
     /// Estimates the quantile `share` (from 0 to 1), with a relative error of at most an eighth.
-    /// `None` if there are no samples.
+    /// Samples below 8 ns count as zero. `None` if there are no samples.
     pub fn quantile(&self, share: f64) -> Option<Duration> {
         let rank = share * self.count() as f64;
         let mut total = 0;

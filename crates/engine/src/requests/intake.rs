@@ -1,6 +1,6 @@
 //! Decodes a connection's input and executes the requests. Checks run in the order that the
 //! protocol specifies: field values, the node's role, the client's rights, capacity. Since the role
-//! comes before the rights, only the rights configured on the leader matter.
+//! comes before the rights, only the leader's configuration decides which keys a client may use.
 
 use super::busy::BusyLimit;
 use super::command::{seeks_leader, withdrawn_by};

@@ -76,7 +76,7 @@ pub(crate) trait Locks: Inspect {
     /// if the lock table has no such grant.
     fn admit_renewal(&mut self, lease: Option<Lease>) -> Admission;
 
-    /// Executes the renewal request `owner`. The reply is delivered as in [`Self::execute`].
+    /// Executes a renewal. The reply is delivered as in [`Self::execute`].
     fn renew(
         &mut self,
         sessions: &mut Sessions,
@@ -86,14 +86,14 @@ pub(crate) trait Locks: Inspect {
         now: Instant,
     );
 
-    /// Whether any request of the session is still waiting for the log to decide it. That takes a
-    /// bounded time, after which a session that stalled for this reason is woken.
+    /// Whether any request of the session is still waiting for the log to decide it. A session that
+    /// stalls for this reason is woken once the request is decided.
     fn is_undecided(&self, _session: SessionId) -> bool {
         false
     }
 
     /// Removes the session's waiters from their queues. Returns whether there may be more, because
-    /// a single server removes a bounded number at a time.
+    /// a non-durable single server removes a bounded number at a time.
     fn drop_waiters(&mut self, sessions: &mut Sessions, session: SessionId, now: Instant) -> bool;
 
     /// Revokes a grant, for example because its reply could not be delivered. `token` is `None` if

@@ -177,8 +177,8 @@ impl Node {
     /// Replies `NotActive` to a waiter, and then announces the leader again, except in a hand-over.
     ///
     /// `NotActive` makes the client forget who the leader is. Without the announcement, its next
-    /// renewal could go to a follower, and a process that is often blocked may have no time for the
-    /// redirect.
+    /// renewal could go to a follower, and a client that often stalls might not follow the redirect
+    /// before its lease ends.
     fn refuse_waiter(&self, sessions: &mut Sessions, owner: Owner) {
         sessions.post(owner.session, refused(owner, ErrorCode::NotActive));
         if self.hand_over.stage() == Stage::Inactive {

@@ -64,8 +64,8 @@ impl Node {
             return None;
         }
         let (mut table, clients) = self.replica.take_locks();
-        // The next run records this lease length until it has inspected its own table. If it
-        // crashes before then, the run after it still knows how long to wait for old leases.
+        // The next run starts with this as its recorded lease limit. If that run crashes early, the
+        // one after it will still know how long to wait for these leases.
         let lease_seconds_max = table.longest_lease();
         let lease_time_left = end_wait(&mut table, now);
         let persisted = Persisted { lease_seconds_max, token_ceiling: table.token_last() };
