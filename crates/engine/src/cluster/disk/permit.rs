@@ -1,4 +1,5 @@
-//! An operator's permission to give up the log, and to bootstrap a further epoch.
+//! The permit for a forced recovery: an operator's permission to abandon the log and bootstrap a
+//! new epoch.
 
 use super::files::Files;
 use super::log_file::Reader;

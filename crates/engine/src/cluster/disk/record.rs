@@ -2,7 +2,7 @@
 //!
 //! The bytes are `"TKL1" · sequence number u64 · size of the content u64 · checksum · content`, and
 //! zeros up to the next block. The content is a Protocol Buffers message. The checksum is a BLAKE3
-//! hash of all else, keyed with the log's id.
+//! hash of the fields before it and the content, keyed with the log's id.
 
 use super::marker::LogId;
 use crate::peer::convert::{entry_from_wire, entry_to_wire, node_id, node_ids};
@@ -12,7 +12,7 @@ use prost::Message;
 use ticketing_lock_core::{Instant, Stored};
 use ticketing_raft_log::{Membership, NodeId, SnapshotMeta, Write};
 
-/// Records are aligned to this size, so that no write touches a page that contains an earlier
+/// Records are aligned to this size, so that no write touches a block that contains an earlier
 /// record.
 pub(super) const BLOCK_SIZE_BYTES: usize = 4_096;
 pub(super) const HEAD_SIZE_BYTES: usize = NUMBERS_SIZE_BYTES + blake3::OUT_LEN;

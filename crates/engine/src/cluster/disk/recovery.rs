@@ -10,8 +10,7 @@ use std::io;
 use ticketing_lock_core::{Instant, SnapshotFault};
 use ticketing_raft_log::{NodeId, Replay, SavedLog};
 
-/// Why a process cannot start with its state directory. None of these errors destroys the saved
-/// state.
+/// Why a state directory cannot be used. None of these errors destroys the saved state.
 #[derive(Debug)]
 pub enum OpenError {
     Io(io::Error),
@@ -81,7 +80,7 @@ pub(super) struct Recovery<'a> {
 
 impl Recovery<'_> {
     /// Loads the snapshot and replays the committed entries after it, without modifying any file.
-    /// Each entry is applied as of the time in its record, so that a restart doesn't extend leases.
+    /// Each entry is applied as of the time in its record, so that leases don't start afresh.
     pub(super) fn run(
         mut self,
         files: &mut impl Files,

@@ -9,8 +9,9 @@ use super::record::{BLOCK_SIZE_BYTES, Base, Record, Snapshot};
 use crate::limits::{LOG_FILE_SIZE_BYTES, LOG_SIZE_PER_STORED_SNAPSHOT, SNAPSHOT_PIECE_SIZE_BYTES};
 use std::io;
 
-/// A log file only grows beyond this multiple of its normally reserved space to fit its first
-/// record. A larger log or snapshot file is truncated when the store next switches to it.
+/// Limits a log file's growth to this multiple of its normally reserved space, unless its first
+/// record needs more. A larger log or snapshot file is truncated when the store next switches to
+/// it.
 const SIZE_PER_SPACE_MAX: u64 = 2;
 
 /// The sizes that control when and how snapshots are written. Tests use small values.

@@ -21,8 +21,8 @@ impl SyncTimes {
         self.0.iter().flatten().map(|(time, _)| *time).min().unwrap_or_default()
     }
 
-    /// A lower bound on the current sync time. Zero if there have been too few recent syncs to
-    /// tell.
+    /// An optimistic estimate of the sync time: the shortest of the recent durations. Zero if there
+    /// have been too few recent syncs to tell.
     pub(crate) fn at_least(&self, now: Instant) -> Duration {
         match self.0 {
             [.., Some((_, end))] if end.until(now) < RECENT_SYNC_AGE_MAX => self.shortest(),

@@ -39,7 +39,7 @@ impl Capacity {
         Self { own_bytes: usize::MAX, reported: vec![None; usize::from(slot_count)] }
     }
 
-    /// Forgets the report of a process that is gone.
+    /// Forgets a slot's last report, because a different process may be running there now.
     pub(crate) fn forget(&mut self, slot: u8) {
         self.reported[usize::from(slot)] = None;
     }

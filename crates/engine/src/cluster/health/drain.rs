@@ -83,12 +83,12 @@ impl Drain {
         self.others[usize::from(slot)] = None;
     }
 
-    /// Whether the slot's node runs a release that doesn't support drains.
+    /// Whether the slot's last report came from a release that doesn't support drains.
     pub(crate) fn is_old(&self, slot: u8) -> bool {
         matches!(self.others[usize::from(slot)], Some((None, _)))
     }
 
-    /// Whether any peer runs release 0.1.2 or earlier, and so reports no term with its drain state.
+    /// Whether any peer's last report had no Raft term, which means release 0.1.2 or earlier.
     pub(crate) fn has_nodes_without_terms(&self) -> bool {
         self.others
             .iter()

@@ -47,7 +47,8 @@ struct Streak {
 }
 
 impl Redirects {
-    /// Records that a request was redirected to a leader that would have served it.
+    /// Records a redirect to the leader, and marks the client as cut off if its redirects have
+    /// continued for too long.
     pub(crate) fn record(
         &mut self,
         session: SessionId,

@@ -8,7 +8,7 @@ use ticketing_raft_log::{
 
 #[derive(Debug, Default)]
 pub(crate) struct Admissions {
-    /// The slot and incarnation of each process whose admission has been proposed.
+    /// The slot and incarnation of the joining process behind each undecided proposal.
     proposed: BTreeMap<ProposalId, (u8, u64)>,
     /// Processes admitted in this term, by incarnation.
     admitted: BTreeMap<u64, NodeId>,

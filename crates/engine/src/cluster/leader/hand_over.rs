@@ -25,7 +25,7 @@ pub(crate) enum Stage {
     Choosing(Instant),
     /// The leadership transfer is under way.
     Transferring,
-    /// The node no longer leads, or no successor took over in time.
+    /// The leadership has ended, or no successor took over in time.
     Done,
 }
 
@@ -86,7 +86,7 @@ impl HandOver {
         }
     }
 
-    /// Whether the hand-over is over: either this node isn't the leader and has redirected the
+    /// Whether the hand-over is over: either this node has become a follower and redirected the
     /// waiters that it removed, or time has run out.
     pub(crate) fn is_finished(&self, now: Instant) -> bool {
         let is_told = self.waiters.is_empty() || now >= self.until;

@@ -17,8 +17,8 @@ pub(crate) struct LeaseDemand {
 }
 
 impl LeaseDemand {
-    /// Builds the demand to record the longest possible lease. `joined` is 0, which identifies no
-    /// processes, so the demand can never allow a node to record a shorter lease.
+    /// Builds the demand to record the longest possible lease. With `joined` set to 0, nodes of
+    /// protocol version 4 never take it as permission to record a shorter lease.
     pub(crate) const fn of_term(term: u64) -> LeaseLimit {
         LeaseLimit { term, number: 1, seconds: LEASE_SECONDS_MAX, joined: 0 }
     }
@@ -35,8 +35,9 @@ impl LeaseDemand {
     }
 }
 
-/// Builds the confirmation of a lease demand. Its `joined` field identifies the processes that have
-/// joined so far. A leader of protocol version 4 waits for that value before it admits a process.
+/// Builds the confirmation of a lease demand. Its `joined` field changes whenever a process joins.
+/// A leader of protocol version 4 only completes an admission once a majority has confirmed the new
+/// value.
 pub(crate) fn confirmation(demand: LeaseLimit, group: u64, members: &Membership) -> LeaseLimit {
     let count: u64 = members.generations.iter().map(|generation| u64::from(*generation)).sum();
     LeaseLimit { joined: group.wrapping_add(count), ..demand }

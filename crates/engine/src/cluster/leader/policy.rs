@@ -210,9 +210,9 @@ impl Policy {
 
     fn would_lead_better(&self, reason: Reason, follower: Fitness) -> bool {
         match reason {
-            // This leader's clients may be idle rather than cut off, so one stray client at a
-            // follower must not be enough to move the leadership. `declines` is ignored here,
-            // because an outage matters more than an operator's earlier `step-down`.
+            // This leader's clients may be idle rather than cut off, so redirected acquires only
+            // count if the follower has more connections. `declines` is ignored here, because an
+            // outage matters more than an operator's earlier `step-down`.
             Reason::Unreachable => {
                 let has_more = follower.connection_count > self.traffic.connection_count();
                 follower.redirects_holders || follower.is_redirecting && has_more

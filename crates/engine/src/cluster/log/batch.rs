@@ -37,7 +37,7 @@ mod kind {
     pub(crate) const RELEASE: u8 = 9;
     pub(crate) const TIME_OUT: u8 = 10;
     pub(crate) const USE_VERSION: u8 = 11;
-    /// This kind and `WITHDRAW` were added in protocol version 2.
+    /// This kind and `WITHDRAW` are written from protocol version 4 on.
     pub(crate) const RECLAIM_REQUEST: u8 = 12;
     pub(crate) const WITHDRAW: u8 = 13;
     /// Added in protocol version 4.
@@ -166,7 +166,7 @@ impl Batch {
     }
 
     /// Appends an acquire, release or renewal. This is a separate function so that the compiler
-    /// stores the bytes before the first key directly.
+    /// writes the fixed-size header straight into the buffer.
     #[inline(never)]
     fn request<const SIZE: usize>(
         &mut self,

@@ -73,7 +73,8 @@ impl Versions {
         }
     }
 
-    /// The newest version that all members know, assuming version 1 where none is recorded.
+    /// The newest version that all other members and this node know. It is 1 if a member's version
+    /// isn't recorded, or there are no other members.
     pub(crate) fn common(&self, own: NodeId, members: &Membership) -> u16 {
         let all = members.voters.iter().chain(&members.outgoing).chain(&members.learners);
         let others = all.filter(|node| **node != own);

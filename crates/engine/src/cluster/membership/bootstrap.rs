@@ -396,7 +396,8 @@ impl Bootstrap {
     fn may_have_missed(&mut self, round: u64, incarnations: &[u64]) -> bool {
         let (_, first) = match &mut self.first_round {
             Some(first) if first.0 % ROUND_STEP != round % ROUND_STEP => first,
-            // The same coordinator asks again, so it has committed none of its earlier rounds.
+            // This is the first round seen, or the same coordinator is asking again, which means
+            // that it has committed none of its earlier rounds.
             first => first.insert((round, incarnations.to_vec())),
         };
         let gone_count = first.iter().zip(incarnations).filter(|(one, other)| one != other).count();
@@ -461,10 +462,11 @@ impl Bootstrap {
         }
     }
 
-    /// Whether this process may become a founder of the committed `round` now. Without a permit, it
-    /// enters a later epoch only after a majority has done so: its slot's real directory may come
-    /// back, and must not find a majority that is unaware of this epoch. Until then, the other
-    /// founders keep resending the commit.
+    /// Whether this process may become a founder of the committed `round` now.
+    ///
+    /// Without a permit, it enters a later epoch only after a majority has done so. Its disk may
+    /// merely be unmounted, and if the old log comes back, it must not find a majority that is
+    /// unaware of this epoch. Meanwhile, the other founders keep resending the commit.
     fn may_take_part(&self, round: u64, epoch_start: EpochStart, now: Instant) -> bool {
         let statuses = self.others().filter_map(|slot| self.status(slot, now));
         let members = statuses

@@ -16,7 +16,7 @@ pub struct BootstrapSettings {
     pub slot_count: u8,
     /// Random. Distinguishes the processes that run in a slot one after another.
     pub incarnation: u64,
-    /// The end of the bootstrap window. Not in the future if this process must not bootstrap.
+    /// The end of the bootstrap window. Not in the future if the window was closed at startup.
     pub bootstrap_until: Instant,
     /// Whether there is a state directory.
     pub has_directory: bool,
