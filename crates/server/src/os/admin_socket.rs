@@ -34,7 +34,7 @@ pub(crate) fn is_socket(file: &Metadata) -> bool {
     file.file_type().is_socket()
 }
 
-/// Whether the directory belongs to the current user and is inaccessible to other users.
+/// Whether the directory belongs to the current user, and its mode gives other users no access.
 pub(crate) fn is_private(directory: &Metadata) -> bool {
     Some(directory.uid()) == user_id() && directory.mode() & 0o077 == 0
 }

@@ -87,7 +87,8 @@ impl Launcher {
             let target = if has_own_group { -id } else { id };
             input.as_mut().map_or(Ok(()), |input| writeln!(input, "{target}"))
         };
-        // SAFETY: the closure makes system calls, and neither allocates nor locks.
+        // SAFETY: the closure only formats an integer and makes system calls, so it neither
+        // allocates nor takes a lock that another thread could have held at the fork.
         unsafe { command.pre_exec(prepare) };
 
         let process = command.spawn()?;
@@ -212,8 +213,8 @@ extern "C" fn record_signal(signal: i32, info: *mut libc::siginfo_t, _: *mut lib
 #[cfg(target_os = "linux")]
 fn has_reached_job(signal: i32, info: &libc::siginfo_t) -> bool {
     // If we lead the session, a terminal hangup is sent to us alone, not to the whole job.
-    // SAFETY: neither call has preconditions. `getsid` returns 0 if the session leader is outside
-    // our PID namespace.
+    // SAFETY: both are plain system calls without preconditions, so a signal handler may make them.
+    // `getsid` returns 0 if the session leader is outside our PID namespace.
     let is_leader = || unsafe { libc::getsid(0) == libc::getpid() };
     info.si_code == libc::SI_KERNEL && !(signal == SIGHUP && is_leader())
 }
@@ -222,7 +223,7 @@ fn has_reached_job(signal: i32, info: &libc::siginfo_t) -> bool {
 /// and SIGQUIT are assumed to come from the keyboard, unless our parent sent them.
 #[cfg(not(target_os = "linux"))]
 fn has_reached_job(signal: i32, info: &libc::siginfo_t) -> bool {
-    // SAFETY: `si_pid` is valid for SIGINT and SIGQUIT.
+    // SAFETY: on macOS, `si_pid` is always initialised, and `getppid` is async-signal-safe.
     matches!(signal, SIGINT | SIGQUIT) && unsafe { info.si_pid() != libc::getppid() }
 }
 

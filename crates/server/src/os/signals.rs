@@ -28,7 +28,7 @@ impl Signals {
     /// `nohup`. In that case it means that the terminal has closed, and stops the server.
     ///
     /// # Errors
-    /// Fails if the process has run out of file descriptors.
+    /// Fails if a signal handler can't be installed.
     pub(crate) fn listen() -> io::Result<Self> {
         // Catch SIGXFSZ, so that a write beyond `ulimit -f` fails like a write to a full disk. The
         // handler stays installed after the listener is dropped.
@@ -43,7 +43,7 @@ impl Signals {
     /// their inherited action, which is normally to kill the process.
     ///
     /// # Errors
-    /// Fails if the process has run out of file descriptors.
+    /// Fails if a signal handler can't be installed.
     pub(crate) fn listen_for_stops(&self) -> io::Result<Vec<Signal>> {
         let mut stop = vec![signal(SignalKind::terminate())?, signal(SignalKind::interrupt())?];
         if self.reload.is_empty() {
