@@ -51,7 +51,8 @@ error_codes! {
     NoLeader = 4, "ARSG", "no leader known, or no majority";
     /// The number of keys is outside 2–16, or they are not strictly ascending.
     BadKeySet = 5, "SG", "count outside 2-16, or keys not strictly ascending";
-    /// The token holds one of the release's keys, but those aren't exactly the keys of the grant.
+    /// The release doesn't list exactly the keys that were granted with its token. At least one of
+    /// the listed keys is still held with that token.
     GroupMismatch = 6, "RG", "the token is current but was granted for another set of keys";
     /// The token is 0.
     BadToken = 7, "RG", "token 0";

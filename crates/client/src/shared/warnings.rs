@@ -25,8 +25,9 @@ impl Warnings {
         receiver
     }
 
-    /// Warns that no server has queued the acquire of `key` since `since`, unless the outage is
-    /// still short or the warning is rate-limited.
+    /// Warns that an acquire of `key` is stalled because no server is queueing it. `since` is when
+    /// the outage began. Does nothing until the outage has lasted for [`WARNING_DELAY`], or if the
+    /// warning is rate-limited.
     pub(crate) fn check(&self, key: &str, since: Instant, cause: impl FnOnce() -> Error) {
         let now = clock::now();
         if now < since + WARNING_DELAY || !self.take_turn(since, now) {

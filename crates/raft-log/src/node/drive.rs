@@ -33,9 +33,11 @@ impl<M: StateMachine> RaftLog<M> {
         self.compact();
     }
 
-    /// Stores new entries in the in-memory log, sends the messages of raft-rs, and applies the
-    /// committed entries that are on disk. Entries are applied only after the `Ready` has been
-    /// advanced, so that a leader which an entry removes can step down between calls to raft-rs.
+    /// Handles one batch of output from raft-rs: stores new entries in the in-memory log, sends
+    /// messages, and applies the committed entries that are on disk.
+    ///
+    /// Applying an entry may remove this leader from the cluster, which makes it step down. That
+    /// must not happen while a `Ready` is outstanding, so the `Ready` is advanced first.
     fn handle_ready(&mut self, machine: &mut M, out: &mut Output) {
         // Take the messages directly, so that they don't need a `Ready`. raft-rs keeps a record of
         // each `Ready` until it is persisted, so heartbeats would fill memory while the disk hangs.

@@ -150,8 +150,11 @@ fn with_settings_first(
     first.into_iter().chain(rest).chain(arguments).collect()
 }
 
-/// Removes the setting or the `requires` rules behind `error`, so that parsing can be retried to
-/// find more errors. `None` if the error is about neither a setting nor a missing argument.
+/// Removes the cause of `error`, so that parsing can be retried to find more errors.
+///
+/// If a required argument is missing, this drops all `requires` rules from `command`. If a setting
+/// is invalid, it removes the setting's flag from `arguments` and makes `command` ignore its
+/// environment variable. Returns `None` for any other error.
 fn without_fault(
     command: Command,
     arguments: &mut Vec<OsString>,
