@@ -77,10 +77,10 @@ pub const LOG_KEPT_SIZE_BYTES: usize = 2 << 20;
 /// The log's normal size limit. Beyond it, applied entries are dropped even if a peer still needs
 /// them, and that peer gets a snapshot instead.
 pub const LOG_SIZE_BYTES_MAX: usize = 16 << 20;
-/// While a peer is catching up from a snapshot, the log may grow by this multiple of the snapshot's
-/// size. The log must keep all later entries until the peer has installed the snapshot, or the peer
-/// would need another one. We assume that entries are appended at most this many times as fast as a
-/// peer can receive and install a snapshot.
+/// While a peer catches up from a snapshot, the log may exceed [`LOG_SIZE_BYTES_MAX`] by this
+/// multiple of the snapshot's size. The log must keep every entry after the snapshot until the peer
+/// has installed it, or the peer would need another one. We assume that the entries appended in
+/// that time fit into this allowance.
 pub const LOG_SIZE_PER_SNAPSHOT_SIZE: usize = 2;
 /// The limit on the log's size while a snapshot is being made for a peer. It also caps the growth
 /// that [`LOG_SIZE_PER_SNAPSHOT_SIZE`] allows.

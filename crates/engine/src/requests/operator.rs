@@ -32,9 +32,9 @@ impl<L: Locks> Engine<L> {
         self.locks.key_log().expiries.take(now)
     }
 
-    /// Takes the contended keys that are due to be logged because acquires timed out or found the
-    /// queue full. In a cluster, each is reported by the leader that handled those acquires. Must
-    /// be called regularly.
+    /// Takes the busy keys that should be logged now. A key is busy if acquires for it timed out or
+    /// found its queue full. In a cluster, the leader that handled those acquires reports the key.
+    /// Must be called regularly.
     #[doc(hidden)]
     pub fn take_busy_keys(&mut self, now: Instant) -> Vec<BusyKey> {
         self.locks.identify_holders(&self.sessions);

@@ -70,8 +70,8 @@ pub(crate) struct Journal {
     checkpoint: Checkpoint,
     is_snapshot_overdue: bool,
     was_piece_last: bool,
-    /// Whether the next record should also check that the files are still in place. Such a record
-    /// is written even if it is empty.
+    /// Whether to check that the files are still in place when writing the next record. If set, a
+    /// record is written even if it is empty.
     is_directory_check_due: bool,
     directory_checked_at: Instant,
     is_closing: bool,

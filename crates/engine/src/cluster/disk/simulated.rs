@@ -59,7 +59,8 @@ impl Directory {
     /// Truncates a log file, as an incomplete copy would. `kept` chooses the new size.
     pub(crate) fn cut_log(&mut self, side: Side, kept: impl FnOnce(u64) -> u64) {
         let whole = self.content(FileId::Log(side)).expect("a member has it");
-        // Start from the size in the marker, because no record lies beyond it.
+        // Pass `kept` the log size recorded in the marker, not the file's length, because no record
+        // lies beyond that size.
         let counted = self.marker().map_or(0, |marker| marker.log_sizes[side as usize]);
         let part = whole[..kept(counted) as usize].to_vec();
         self.set(FileId::Log(side), Some(part));

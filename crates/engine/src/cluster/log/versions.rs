@@ -11,9 +11,9 @@ use ticketing_raft_log::{Membership, NodeId};
 
 /// The version with which every cluster begins.
 pub(crate) const VERSION_FIRST: u16 = 1;
-/// From this version on, acquires can be withdrawn, and the log has the addresses of clients. Nodes
-/// of exactly this version record lease lengths on disk. Versions 2 and 3 were never released, and
-/// count as the first.
+/// From this version on, acquires can be withdrawn, and the log records client addresses. Nodes of
+/// exactly this version also record lease lengths on disk. Versions 2 and 3 were never released,
+/// and are treated as `VERSION_FIRST`.
 pub(crate) const VERSION_WITHDRAWALS: u16 = 4;
 /// From this version on, members keep their logs in their state directories, and each new leader
 /// raises the token floor to its clock.
