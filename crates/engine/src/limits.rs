@@ -93,7 +93,7 @@ pub const REPORT_PAUSE: Duration = Duration::from_millis(500);
 /// Number of the lock table's storage slots that a snapshot scans per tick, so that the node keeps
 /// serving in between. A million slots take 0.6 s.
 pub const SNAPSHOT_SLICE_NODE_COUNT: u32 = 16_384;
-/// Interval at which a process that is not a member sends its status to all slots.
+/// Interval at which a process that is not a member sends its status to all other slots.
 pub const STATUS_PAUSE: Duration = Duration::from_millis(100);
 /// A drain only counts as complete if every other node confirmed it less than this long ago.
 pub(crate) const DRAIN_REPORT_TIME_MAX: Duration = Duration::from_secs(2);

@@ -18,7 +18,8 @@ struct Campaign {
     tries_left: usize,
 }
 
-/// The timing of a node's elections, derived from its seed.
+/// The timing of a node's elections. It depends on a random seed, the round-trip time to the peers
+/// and the order in which followers campaign.
 #[derive(Debug)]
 pub(crate) struct Elections {
     random: Random,

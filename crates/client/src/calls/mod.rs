@@ -1,4 +1,4 @@
-//! Acquire, release, renewal and withdrawal: one call each, with its retries.
+//! Runs acquires, releases, renewals and withdrawals, including their retries.
 
 pub(crate) mod acquire;
 mod attempts;
