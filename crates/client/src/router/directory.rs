@@ -154,9 +154,9 @@ impl Directory {
 }
 
 impl Entry {
-    /// Describes what the current connection attempt is waiting for, if that helps to explain an
-    /// error. Every attempt passes through these steps, so after a failure only a slow step is
-    /// worth reporting.
+    /// Describes what the current connection attempt is waiting for, for use in an error message.
+    /// If an earlier attempt has failed, that failure usually explains more, so this returns `None`
+    /// at least until the current step has taken [`STEP_SLOW`].
     fn stuck(&self) -> Option<String> {
         let (step, since) = self.step?;
         if self.failure.is_some() && clock::now() - since < STEP_SLOW {

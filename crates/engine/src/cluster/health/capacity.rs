@@ -11,7 +11,7 @@ use ticketing_wire_codec::{Keys, Operation};
 /// What is known about the memory of each node.
 #[derive(Debug)]
 pub(crate) struct Capacity {
-    /// How much more memory the locks of this node may take.
+    /// The memory that this node has left, before the reserves for the log and a snapshot.
     own_bytes: usize,
     /// The latest report of the process in each slot.
     reported: Vec<Option<Room>>,
@@ -49,7 +49,8 @@ impl Capacity {
     }
 
     /// Records how much memory a peer has available for locks. `load` is the size of the peer's
-    /// lock table at the time, which may lag behind this node's. It defaults to this node's size.
+    /// lock table at the time, which may lag behind this node's. If the peer reported no `load`,
+    /// the size of this node's table is used.
     pub(crate) fn record(&mut self, slot: u8, size_bytes: u64, load: Option<u64>, own: &Replica) {
         let size = |number| usize::try_from(number).unwrap_or(usize::MAX);
         let room = Room { size_bytes: size(size_bytes), load: load.map_or(own.load_count(), size) };

@@ -13,7 +13,8 @@ use ticketing_lock_core::{Instant, Owner, SessionId};
 /// If a catch-up round takes longer than this, another round follows, because the cluster may have
 /// written many more entries in the meantime.
 const LAST_ROUND_TIME_MAX: Duration = Duration::from_millis(500);
-/// The limit on catch-up rounds. With a distant leader or a slow disk, none would be quick enough.
+/// The limit on catch-up rounds. With a distant leader or a slow disk, every round may take longer
+/// than [`LAST_ROUND_TIME_MAX`].
 const ROUND_COUNT_MAX: u64 = 5;
 
 /// One round of catching up.

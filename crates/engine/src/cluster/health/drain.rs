@@ -28,7 +28,7 @@ pub(crate) struct Drain {
 /// What a drain still waits for.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum DrainWait {
-    /// The slots whose nodes aren't responding, aren't draining yet, or have requests in progress.
+    /// The slots whose nodes haven't recently confirmed that they have been idle during this drain.
     Confirmation(Vec<u8>),
     /// The number of locks that are still held.
     Locks(usize),
@@ -36,7 +36,8 @@ pub enum DrainWait {
     /// The slots whose release is too old to drain, and which would keep granting locks as the
     /// leader.
     OldRelease(Vec<u8>),
-    /// Requests that were admitted before the drain.
+    /// This node hasn't been idle during the drain yet, usually because it still has log entries to
+    /// apply.
     Requests,
 }
 
@@ -104,7 +105,8 @@ impl Drain {
         })
     }
 
-    /// Whether this node and the slots that agree are a majority that includes the leader.
+    /// Whether this node and the slots for which `agrees` returns `true` form a majority that
+    /// includes the leader.
     pub(crate) fn is_majority(&self, leader: u8, agrees: impl Fn(u8) -> bool) -> bool {
         let counts = |slot: &u8| *slot == self.slot || agrees(*slot);
         let slots = (0..).take(self.others.len());

@@ -42,8 +42,9 @@ impl RoundTrips {
         self.0[usize::from(slot)].best = None;
     }
 
-    /// The round-trip time to the nearest majority, made up of this node and peers from `slots`. A
-    /// busy node's measurements include its own queueing delay, so it uses each link's best time.
+    /// The round-trip time to the nearest majority, made up of this node and peers from `slots`. If
+    /// this node `is_busy`, recent measurements include its own queueing delay, so the shortest
+    /// time ever measured on each link is used instead.
     pub(crate) fn to_majority(
         &self,
         slots: impl Iterator<Item = u8>,

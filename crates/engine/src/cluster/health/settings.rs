@@ -16,7 +16,8 @@ impl ComparedSettings {
         Self { others: vec![Vec::new(); usize::from(slot_count)], ..Self::default() }
     }
 
-    /// Whether clients would be treated differently if that slot led, as far as this node knows.
+    /// Whether the peer in `slot` has reported a value that differs from this node's for any
+    /// setting that affects clients.
     pub(crate) fn differs_for_clients(&self, slot: u8) -> bool {
         let mut pairs =
             self.own.iter().zip(&self.others[usize::from(slot)]).zip(&self.client_facing);

@@ -4,8 +4,9 @@ use crate::limits::{PERMIT_TIME, TOKENS_PER_MILLISECOND};
 use crate::peer::message::EpochStart;
 use ticketing_lock_core::Instant;
 
-/// A time that never comes. It keeps a process from helping to bootstrap a later epoch if its
-/// directory belongs to another slot.
+/// The value of [`SlotHistory::next_epoch_from`] when the state directory belongs to another slot.
+/// The process must then never help to start a new epoch, which would discard any locks saved
+/// there.
 pub(crate) const NEVER: Instant = Instant::from_nanos(u64::MAX);
 
 /// The identity of this process and its permission to bootstrap.
