@@ -21,8 +21,9 @@ const _: () = assert!(HEARTBEAT_TICKS * 4 < ELECTION_TICKS_MIN);
 /// hearing from the leader, and their clocks may run more slowly than the candidate's.
 pub const ELECTION_MARGIN_TICKS: usize = 4;
 
-/// The cap on the round-trip time by which timers are scaled. The shortest election timeout grows
-/// by two round trips, because a lost packet costs at least one.
+/// Election timers grow with the round-trip time, which is capped at this value. The shortest
+/// election timeout grows by two round trips, because resending a lost packet takes at least one
+/// round trip.
 pub const ROUND_TRIP_TICKS_MAX: usize = 50;
 
 /// How long the first follower waits to campaign after its connection to the leader has closed. The

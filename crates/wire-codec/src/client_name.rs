@@ -9,8 +9,8 @@ use crate::limits::{CLIENT_NAME_SIZE_BYTES_MAX, HEAD_SIZE_BYTES, REQUEST_SIZE_BY
 use crate::reader::Reader;
 use crate::request::Writer;
 
-/// The bytes that mark a release as a client name: token 1, then a line feed as the key's first
-/// byte. Keys can't contain line feeds, so every server answers with `BadKey`.
+/// A client name is sent as a release request with this marker: token 1, then a line feed as the
+/// key's first byte. Keys can't contain line feeds, so every server answers with `BadKey`.
 const MARK: [u8; 9] = [0, 0, 0, 0, 0, 0, 0, 1, b'\n'];
 
 /// Tells the server what operators should see as the name of this connection's client.

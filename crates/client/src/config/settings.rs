@@ -10,8 +10,8 @@ use ticketing_auth::{ClientToken, TokenFault, TokenSet};
 /// Where the servers are, and how to connect to them. Unset fields are empty or `None`.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Settings {
-    /// Each address, or why it is invalid. Parsed at once, so that a misplaced URL with a token is
-    /// never stored.
+    /// Each address, or why it is invalid. Addresses are parsed as soon as they are set, so that if
+    /// a URL is passed by mistake, its token is never stored.
     pub(crate) addresses: Vec<Result<Address, Error>>,
     pub(crate) fingerprint: Option<Fingerprint>,
     pub(crate) token: Option<TokenSource>,

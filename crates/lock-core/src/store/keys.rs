@@ -159,7 +159,8 @@ impl Keys {
         room
     }
 
-    /// Shrinks each size class's capacity beyond its last slot to at most `count` keys.
+    /// Frees spare capacity, leaving each size class room for at most `count` more keys after its
+    /// last slot.
     pub(crate) fn keep_room(&mut self, count: usize) {
         for (SizeClass { entries, cells }, cell_count) in self.entries.0.iter_mut().zip(1..) {
             entries.keep_room(count);

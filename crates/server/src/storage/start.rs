@@ -23,7 +23,8 @@ pub(crate) struct Start {
     pub(crate) lead: Duration,
 }
 
-/// The system clock cannot be right, and no state file says where the tokens of earlier runs end.
+/// The system clock is implausible, and no state file records an upper bound for the tokens of
+/// earlier runs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ClockError {
     unix_seconds: u64,
