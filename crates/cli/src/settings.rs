@@ -61,7 +61,8 @@ pub(crate) struct Settings {
     #[arg(value_parser = TlsMode::parse)]
     tls: Option<TlsMode>,
 
-    /// Use TLS and trust the certificate authorities in this PEM file. Replaces --tls.
+    /// Use TLS and trust the certificate authorities in this PEM file. Cannot be combined with
+    /// --tls.
     #[arg(long, env = "TICKETING_TLS_CA", hide_env_values = true, value_name = "PATH")]
     tls_ca: Option<PathBuf>,
 

@@ -38,10 +38,10 @@ pub(crate) struct Arguments {
     /// Order of the list.
     #[arg(long, value_enum, default_value_t = Order::Key)]
     sort: Order,
-    /// Show only the first COUNT lines.
+    /// Show only the first COUNT keys or, for a single key, the first COUNT waiters.
     #[arg(long, value_name = "COUNT")]
     limit: Option<usize>,
-    /// Show a new list every second, with 20 lines unless --limit says otherwise.
+    /// Show a new list every second, with up to 20 keys or waiters unless --limit says otherwise.
     #[arg(long, conflicts_with = "json")]
     watch: bool,
     /// Also show the name that each client has given itself, by default host/pid/program.
