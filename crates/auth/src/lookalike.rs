@@ -1,8 +1,8 @@
 //! Detects comments, paths and placeholders that were given as a token by mistake. Such tokens are
 //! easy to guess.
 //!
-//! A generated password can have any character in any position, so the checks never rely on a
-//! single character. They look for patterns that random text practically never matches.
+//! A generated password can have any character in any position, so the checks look for patterns
+//! that random text is unlikely to match.
 
 /// Delimiters that template engines and manuals put around a placeholder's name.
 const BRACKETS: [(&str, &str); 11] = [

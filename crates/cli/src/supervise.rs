@@ -31,7 +31,8 @@ pub(crate) struct End {
 /// Why processes are terminated, which decides who gets TERM.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Termination {
-    /// The command has ended. Processes that are already cleaning up are spared.
+    /// The command has exited and left processes behind. They get TERM, unless they already got it
+    /// from an earlier stop request, or are helpers of a process that did and is cleaning up.
     Stop,
     /// The lease is ending, so every process gets TERM.
     CutOff,
