@@ -35,6 +35,7 @@ pub enum Body {
     Appended {
         /// The last matching index.
         index: u64,
+        /// The commit index of the follower, or 0 if not reported, as in the reply to a snapshot.
         commit: u64,
     },
     /// Follower to leader: the entry at `previous_index` is missing or has another term.

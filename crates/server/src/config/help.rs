@@ -1,4 +1,4 @@
-//! Chooses the settings that each subcommand's help shows. Hidden settings are still accepted.
+//! Chooses the settings that each subcommand's help shows. This does not affect parsing.
 
 use clap::Command;
 use std::ffi::OsString;
