@@ -80,7 +80,7 @@ impl Listener {
     }
 
     /// Builds the event and passes it to the callback, if there is one. Must not be called with a
-    /// mutex held.
+    /// blocking mutex held.
     pub(crate) fn emit<'a>(&self, event: impl FnOnce() -> Event<'a>) {
         if let Some(function) = &self.0 {
             // A panic in the callback must not end a connection or a call. The panic hook still

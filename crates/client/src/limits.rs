@@ -77,8 +77,8 @@ pub(crate) const RELEASE_WINDOW: Duration = Duration::from_secs(5);
 pub(crate) const RELEASE_ATTEMPT: Duration = Duration::from_secs(2);
 /// Maximum number of timed-out attempts that a release keeps, in case their answers arrive late.
 pub(crate) const SILENT_ATTEMPT_COUNT_MAX: usize = 8;
-/// Time limit for the background retries of a release or withdrawal, counted from when its job
-/// began or was last prolonged.
+/// Background retries stop this long after their release or withdrawal began. `Job::prolong`
+/// restarts this period.
 pub(crate) const BACKGROUND_RETRY_WINDOW: Duration = Duration::from_secs(600);
 /// Pause before the background retries of a release or withdrawal begin, and after one of them is
 /// refused or lost.
@@ -86,7 +86,7 @@ pub(crate) const BACKGROUND_RETRY_PAUSE: Duration = Duration::from_secs(1);
 /// Maximum number of releases and withdrawals that a broker retries in the background.
 pub(crate) const BACKGROUND_RETRY_COUNT_MAX: usize = 16_384;
 /// A connection is suspected of being dead if it receives nothing for this long after sending a
-/// release, renewal, withdrawal or probe.
+/// release, renewal, withdrawal or probe, unless `Silence::is_exempt` is set.
 pub(crate) const SILENCE_MAX: Duration = Duration::from_secs(2);
 /// A connection that is suspected of being dead is closed unless it receives a byte in this time.
 pub(crate) const SUSPICION: Duration = Duration::from_millis(500);
