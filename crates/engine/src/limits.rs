@@ -113,7 +113,7 @@ pub const LOST_LOG_TOKEN_COUNT: u64 = 1 << 38;
 /// Below protocol version 5, a member without a leader discards its log once a majority of the
 /// slots have had permits to start a new epoch for this long.
 pub const LIFE_OVER_TIME_MIN: Duration = Duration::from_secs(2);
-/// Interval at which a process asks the leader for admission.
+/// Interval at which a process that is not a member asks for admission.
 pub const JOIN_REQUEST_PAUSE: Duration = Duration::from_millis(50);
 /// Maximum number of predecessor processes that a resumed peer may list by incarnation. From
 /// protocol version 5 on, nodes only count their predecessors.

@@ -33,7 +33,7 @@ pub enum PeerMessage {
         /// The processes that ran this member before the sender. Never empty.
         earlier: Lineage,
     },
-    /// From a process that is not yet a member to the leader: asks for admission.
+    /// From a process that is not yet a member: asks for admission. Only the leader acts on it.
     Join,
     /// From the coordinator to a process that is not yet a member: proposes a bootstrap round.
     Prepare {
@@ -233,7 +233,7 @@ pub struct FreshStatus {
 /// What a state directory remembers of the last epoch in which its slot had a member.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub struct EpochRecord {
-    /// No token granted in the epoch exceeds this floor by more than
+    /// A forced recovery assumes that no token granted in the epoch exceeds this floor by more than
     /// [`crate::limits::LIFE_TOKEN_COUNT_MAX`]. Never 0.
     pub token_floor: u64,
     pub leases: LeaseRecord,

@@ -260,8 +260,8 @@ impl Locks for Local {
         self.apply(sessions, None, command, now);
     }
 
-    /// Revoking one grant may skip the next waiter too, so the work per call is bounded. A later
-    /// turn handles the remaining grants.
+    /// Revokes the grants made to frozen waiters. Each freed key may pass to another frozen waiter,
+    /// so one call revokes at most `SKIP_COUNT_PER_TURN_MAX` and leaves the rest to a later turn.
     fn reclaim_skipped(&mut self, sessions: &mut Sessions, now: Instant) {
         for _ in 0..SKIP_COUNT_PER_TURN_MAX {
             let Some((owner, token)) = self.grants.skipped.pop_front() else { return };

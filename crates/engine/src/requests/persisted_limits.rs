@@ -76,8 +76,9 @@ impl PersistedLimits {
         lease_seconds <= self.persisted.lease_seconds_max && self.has_tokens(token_last)
     }
 
-    /// Asks for higher limits for a request that the recorded ones do not cover. The request has to
-    /// wait for the write, or is refused if writes are failing.
+    /// Handles a request that exceeds the limits: records its lease, so that the next write to the
+    /// state directory covers it. The request must wait for that write, or is refused if writes are
+    /// failing.
     pub(crate) fn want(&mut self, lease_seconds: u8) -> Admission {
         // The limit is raised even if this request is refused, so that later ones succeed.
         self.lease_seconds_wanted = self.lease_seconds_wanted.max(lease_seconds);
