@@ -17,7 +17,7 @@ pub const ELECTION_TICKS_MIN: usize = 50;
 /// would make split votes rarer, but would lengthen the time without a leader.
 pub const ELECTION_TICKS_MAX: usize = 70;
 const _: () = assert!(HEARTBEAT_TICKS * 4 < ELECTION_TICKS_MIN);
-/// Added to the base election timeout. Nodes refuse to vote for [`ELECTION_TICKS_MIN`] after
+/// Added to the base election timeout. Nodes refuse to vote within [`ELECTION_TICKS_MIN`] of
 /// hearing from the leader, and their clocks may run more slowly than the candidate's.
 pub const ELECTION_MARGIN_TICKS: usize = 4;
 

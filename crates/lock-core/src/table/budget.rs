@@ -37,8 +37,8 @@ impl Budget {
         self.memory_left = bytes;
     }
 
-    /// Sets how many requests remain to be restored from a snapshot. If that is less than
-    /// [`KEY_COUNT_MIN`], it becomes the minimum size of a reservation instead.
+    /// Sets how many requests remain to be restored from a snapshot. Near the end of a restore,
+    /// this count replaces [`KEY_COUNT_MIN`] as the smallest number of keys to reserve at a time.
     pub(super) const fn expect_at_most(&mut self, request_count: usize) {
         self.expected_count = request_count;
     }

@@ -327,7 +327,7 @@ impl LockTable {
         self.export.is_none() && self.budget.shrink(&mut self.store, slot_count)
     }
 
-    /// Returns the memory allocated for all pools, including unused capacity.
+    /// Returns the memory allocated for all pools and hash buckets, including unused capacity.
     pub fn size_bytes(&self) -> usize {
         self.store.size_bytes()
     }
