@@ -38,7 +38,7 @@ pub(crate) struct Marker {
 pub(crate) enum MarkerState {
     /// The node is a member, and its log has this id.
     Member(Member, LogId),
-    /// The node may help to bootstrap a new epoch in a forced recovery, until this Unix time.
+    /// The node may help to bootstrap a new epoch, as in a forced recovery, until this Unix time.
     Permit { until_milliseconds: u64 },
     /// The node has promised to take part in a bootstrap round, and has not become a member since.
     /// It keeps any permit, so that an interrupted round can be repeated.
