@@ -6,7 +6,7 @@ use ticketing_engine::limits as engine;
 /// Number of log entries between two checksums that the nodes compare.
 #[deprecated(note = "use `CHECKSUM_EVERY_ENTRIES`")]
 pub const COMPARE_EVERY_ENTRIES: u64 = engine::CHECKSUM_EVERY_ENTRIES;
-/// How often a joining node asks the leader to admit it to the cluster.
+/// How often a joining node asks to be admitted to the cluster.
 #[deprecated(note = "use `JOIN_REQUEST_PAUSE`")]
 pub const JOIN_ASK_PAUSE: Duration = engine::JOIN_REQUEST_PAUSE;
 /// The server extends each lease by its length divided by this.

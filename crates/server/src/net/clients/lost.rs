@@ -1,10 +1,10 @@
 //! Frees capacity at a connection limit by closing connections that the network has silently lost.
 //!
-//! A client replaces a lost connection within seconds, but the server's kernel takes up to 25 s to
+//! A client replaces a lost connection within seconds, but the server's kernel takes much longer to
 //! notice the loss, and never does behind a proxy. Silence alone proves nothing, because the
 //! protocol has no heartbeat, but a long hold's renewals act as one. So while new connections are
-//! being refused, an overdue renewal makes the server close connections from the holder's host that
-//! have been silent since the renewal was due.
+//! being refused, an overdue renewal makes the server close connections that may be the holder's
+//! and have been silent since the renewal was due.
 
 use crate::limits::ADMIN_STEP_COUNT_PER_TURN;
 use crate::net::shared::Shared;

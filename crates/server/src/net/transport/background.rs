@@ -17,9 +17,9 @@ use tokio::sync::{Notify, oneshot};
 /// normal client needs one or two such polls, but an attacker can trigger one with every byte.
 const BEGUN_STEP_COUNT_MAX: usize = 4;
 
-/// A pool of low-priority threads, which exit when it is dropped. Handshakes in progress take
-/// priority over new ones, so that they finish and free their memory. Within each priority, source
-/// addresses are served round-robin.
+/// A pool of threads, which run at low priority where supported and exit when the pool is dropped.
+/// Handshakes in progress take priority over new ones, so that they finish and free their memory.
+/// Within each priority, source addresses are served round-robin.
 pub(crate) struct Background(Arc<Jobs>);
 
 type Job = Box<dyn FnOnce() + Send>;

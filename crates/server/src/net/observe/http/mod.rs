@@ -1,7 +1,7 @@
 //! The HTTP listener: metrics, probes and the live page.
 //!
-//! HTTP runs on its own low-priority thread. That thread may be preempted for a long time, so it
-//! never takes the engine's lock, and asks an I/O thread for data instead.
+//! HTTP runs on its own thread, at low priority where supported. That thread may be preempted for a
+//! long time, so it never takes the engine's lock, and asks an I/O thread for data instead.
 
 mod connections;
 mod history;
