@@ -31,8 +31,9 @@ pub(crate) struct End {
 /// Why processes are terminated, which decides who gets TERM.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Termination {
-    /// The command has exited and left processes behind. They get TERM, unless they already got it
-    /// from an earlier stop request, or are helpers of a process that did and is cleaning up.
+    /// The command has exited and left processes behind. Each gets TERM, unless an earlier stop
+    /// request already sent it one. Helpers that a process started after its TERM are spared while
+    /// that process lives, so that it can clean up.
     Stop,
     /// The lease is ending, so every process gets TERM.
     CutOff,

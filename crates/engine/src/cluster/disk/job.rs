@@ -10,7 +10,8 @@ pub struct Job(pub(super) Step);
 
 #[derive(Clone, Debug)]
 pub(super) enum Step {
-    /// Writes a marker that refers to no log, which abandons the current log if there is one.
+    /// Writes the marker (the node's metadata file) without a reference to a log. This abandons the
+    /// current log, if there is one.
     Marker(Marker),
     /// Writes a part of the next snapshot. Records can be written between two parts.
     Piece { offset: u64, bytes: Bytes },

@@ -1,5 +1,6 @@
 //! Limits the number and memory of connections that haven't authenticated yet. At the limit, a new
-//! connection displaces an existing one, so neither idle nor busy attackers can lock clients out.
+//! connection displaces an existing one, so that attackers can't lock clients out. The new one is
+//! refused instead if the one to displace has the same source and is waiting for the server.
 //! Memory is counted in *places*, each the size of a connection that has sent nothing.
 //!
 //! Connections are in one of two groups, depending on whether the server has signed their TLS
@@ -9,7 +10,7 @@
 //! connections.
 //!
 //! A host that opens thousands of connections responds slowly on each, and displacing them only
-//! adds retries to its load. So if authenticated clients were slower than network latency explains,
+//! adds retries to its load. So if several clients took `CROWD_SLOW_TIME_MIN` to authenticate,
 //! and more connections from their address are about to be displaced, the server pauses accepting.
 //! New connections then wait in the kernel's queue. Only clients that authenticate can cause a
 //! pause. However, if clients are always this slow and share their address with a flood, the flood
