@@ -3,9 +3,9 @@
 //! While it waits, a client may send *probes*: requests that change nothing, but whose answers show
 //! that its lock had not been granted yet. Such a client counts its lease from its last answered
 //! request, so it cannot use a grant if its connection has been silent for longer than the lease.
-//! If the silence has also lasted [`FROZEN_SILENCE_MIN`], the waiter is *skipped* when its turn
-//! comes: it is answered `NotActive`, and its grant is revoked. This is decided before the reply is
-//! queued, so no client ever sees the token.
+//! If the silence has also lasted [`FROZEN_SILENCE_MIN`], the waiter is normally *skipped* when its
+//! turn comes: it is answered `NotActive`, and its grant is revoked. This is decided before the
+//! reply is queued, so no client ever sees the token.
 
 use crate::limits::{
     FROZEN_SILENCE_MIN, SERVER_STALL_TIME_MIN, SKIP_LOG_COUNT_MAX, SKIP_LOG_PERIOD,

@@ -2,7 +2,8 @@
 //!
 //! The leader doesn't notice their absence while it is serving other clients. Counting redirects
 //! doesn't reveal them either, because a healthy client may send thousands of requests before its
-//! connection to the leader is open. But only a client that is cut off keeps coming back.
+//! connection to the leader is open. But while the leader is granting locks, only a client that is
+//! cut off keeps coming back.
 //!
 //! The result is only a warning for operators: it never changes the leader or a node's health.
 

@@ -1,7 +1,7 @@
 //! Decides when a leader steps down automatically, and ranks the successors for any hand-over.
 //!
 //! An unnecessary change of leader is worse than a late one, so the leader is judged by its best
-//! measurements, and followers by more pessimistic ones. Nothing here affects safety, because a
+//! disk sync times, and followers by more pessimistic ones. Nothing here affects safety, because a
 //! hand-over is an ordinary election. See "Choosing the leader" in the cluster design.
 
 use crate::cluster::disk::journal::Journal;

@@ -7,8 +7,8 @@
 //! round becomes the group id, which every Raft message and report carries.
 //!
 //! A process that promised a round may have missed its commit. The others may then have formed a
-//! cluster and lost its state. So the process refuses a round from another coordinator if a
-//! majority of the processes have been replaced since the first round that it promised.
+//! cluster and lost its state. So the process refuses a first-epoch round from another coordinator
+//! if a majority of the processes have been replaced since the first round that it promised.
 //!
 //! A node with a state directory records each promise before sending it, and records its membership
 //! before sending any further message. So a process that finds a promise at startup has never acted
