@@ -24,8 +24,8 @@ impl StopLimits {
     }
 }
 
-/// Ends all sessions once their replies are sent, and saves the locks to `disk`, if given.
-/// `all_ended` closes when no session is left.
+/// Ends all sessions once their replies are sent or time runs out, and saves the locks to `disk`,
+/// if given. `all_ended` closes when no session is left.
 pub(super) async fn end_sessions(
     shared: &Shared,
     all_ended: Receiver<()>,

@@ -161,7 +161,8 @@ fn make_room(shared: &Shared, application: Option<&Rights>, holds: &[Hold]) {
 }
 
 /// Picks the connections to close: first those that acquired an overdue hold or appear to have
-/// renewed it last, then the same host's connections that have been silent longest.
+/// renewed it last, then those that have been silent longest. A connection that has waiters or
+/// appears to renew a hold on time is spared, unless it acquired an overdue hold.
 fn choose(holds: &[&Hold], connections: &[Heard]) -> Vec<Heard> {
     let mut hosts = BTreeMap::<_, Overdue>::new();
     let mut punctual = HashMap::new();

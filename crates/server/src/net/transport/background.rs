@@ -18,8 +18,8 @@ use tokio::sync::{Notify, oneshot};
 const BEGUN_STEP_COUNT_MAX: usize = 4;
 
 /// A pool of threads, which run at low priority where supported and exit when the pool is dropped.
-/// Handshakes in progress take priority over new ones, so that they finish and free their memory.
-/// Within each priority, source addresses are served round-robin.
+/// Handshakes in progress get more turns than new ones, so that they finish and free their memory.
+/// Within each kind, source addresses are served round-robin.
 pub(crate) struct Background(Arc<Jobs>);
 
 type Job = Box<dyn FnOnce() + Send>;

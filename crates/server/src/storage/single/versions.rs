@@ -7,7 +7,7 @@
 //! | `clients` | a record; from version 2 on, the line `ticketing-server clients VERSION` | 1 |
 //!
 //! Every future format must begin in the same way, and keep the checksum of the whole file or of
-//! its first sector. A file without a valid checksum is damaged, whatever version it claims.
+//! its first sector. A file that claims a newer version but has no valid checksum is damaged.
 
 use super::{FILE_NAME, FILE_NAME_CLIENTS, FILE_NAME_LOCKS};
 use crate::storage::checked_file::{self, ReadError};

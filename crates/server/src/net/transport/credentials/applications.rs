@@ -101,7 +101,8 @@ impl Listed {
 
 impl Applications {
     /// Builds the applications from a parsed rights file. `token_files` must match
-    /// [`RightsFile::token_paths`], and `before` is the configuration that is being replaced.
+    /// [`RightsFile::token_paths`], and `before` is the configuration that is being replaced. If
+    /// `takeover` rejects the edit, returns `before` minus the deleted tokens, with `refusal` set.
     ///
     /// # Errors
     /// If a token file can't be used, an application has no keys, two applications share a token,

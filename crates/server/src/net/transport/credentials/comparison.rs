@@ -140,7 +140,7 @@ fn hash_set(members: impl Iterator<Item = blake3::Hash>) -> blake3::Hash {
     blake3::hash(members.as_flattened())
 }
 
-/// The slots whose settings differ from this node's, each with the names of those settings.
+/// The slots whose settings are known to differ from this node's, each with those settings' names.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Differences(Vec<(u8, Vec<&'static str>)>);
 
