@@ -200,8 +200,9 @@ impl LockTable {
         self.advance_clock(now);
         for _ in 0..count_max {
             let Some(waiter) = self.store.newest_waiter(session) else { return false };
-            // If dropping this waiter could grant another of the same session, drop that one first.
-            // No waiter is moved up twice, because waiters can't block each other in a cycle.
+            // Dropping this waiter could pass a key to another waiter of the same session. If so,
+            // promote that one to be dropped first. No waiter is promoted twice, because waiters
+            // can't block each other in a cycle.
             if !self.store.promote_own_successor(waiter) {
                 self.drop_waiter(waiter, events);
             }

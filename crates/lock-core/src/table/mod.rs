@@ -285,8 +285,8 @@ impl LockTable {
         self.budget.reserve(&mut self.store, key_count, bytes_left)
     }
 
-    /// Allocates the extra 8 bytes per node that a table needs once it has a long hold, within the
-    /// limit of [`LockTable::set_memory_left`]. Returns whether the table now has that memory.
+    /// Allocates the array that long holds need (8 bytes per `Node` record), within the limit of
+    /// [`LockTable::set_memory_left`]. Returns whether the array now exists.
     pub fn reserve_long_holds(&mut self) -> bool {
         self.budget.reserve_long_holds(&mut self.store)
     }

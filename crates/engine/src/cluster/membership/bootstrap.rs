@@ -583,7 +583,8 @@ impl Bootstrap {
         self.fresh_status(slot, now).is_some_and(|status| status.may_begin_again)
     }
 
-    /// Whether a majority of the slots has permits, and waits for this member to give up its log.
+    /// Whether a majority of the nodes have permits to bootstrap a new epoch and are waiting for
+    /// this member to give up its log.
     pub(crate) fn is_outnumbered(&self, now: Instant) -> bool {
         let others = self.others().filter_map(|slot| self.fresh_status(slot, now));
         let ready = others.filter(|status| status.may_begin_again && status.record.is_some());
