@@ -65,7 +65,8 @@ enum Command {
     ///
     /// As soon as locks can be granted, it prints TICKETING_URL=… as its first line. The server
     /// stops on Ctrl-C or when its parent process ends, and keeps no state. If you pass a command
-    /// after `--`, the server prints only warnings and errors, and runs until that command ends.
+    /// after `--`, the server runs until that command ends, and by default prints only warnings and
+    /// errors.
     ///
     /// All TICKETING_* variables are ignored. Besides the options below, you can pass --log and the
     /// flags under "Limits" in `ticketing-server --help`.
@@ -73,8 +74,9 @@ enum Command {
     /// Stop a running server or cluster from granting new locks, and wait until no lock is held.
     ///
     /// Releases and renewals still work, and waiters are told to retry. In a cluster, run this
-    /// command on any one node. The drain lasts until it is cancelled or a single server restarts.
-    /// In a cluster it survives a rolling restart, but may end if most nodes restart at once.
+    /// command on any one node. The drain lasts until it is cancelled. Without a cluster, a restart
+    /// also ends it. In a cluster it survives a rolling restart, but may end if most nodes restart
+    /// at once.
     Drain(drain::Arguments),
     /// Show who holds which keys on a running server, and who waits.
     Locks(locks::Arguments),

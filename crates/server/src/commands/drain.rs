@@ -17,8 +17,8 @@ const REPORT_PAUSE: Duration = Duration::from_secs(2);
 
 const BEGUN: &str = "draining: nothing new is granted. The drain goes on if you interrupt this \
                      command; `ticketing-server drain --cancel` ends it\n";
-const DONE: &str = "drained: no lock is held. This lasts until the server, or most nodes of its \
-                    cluster, restart; so disable their services when you stop them\n";
+const DONE: &str = "drained: no lock is held. This lasts until the server restarts, or most nodes \
+                    of its cluster restart at once; so disable their services when you stop them\n";
 const ENDED: &str = "the drain was cancelled, or the server has restarted, so locks are granted \
                      again; run this command again to drain";
 

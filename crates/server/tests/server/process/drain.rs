@@ -87,7 +87,9 @@ fn it_stops_grants_and_ends_with_the_last_lock_while_renewals_and_releases_go_on
         drain.waits_for("waiting for 1 lock\n");
         holder.send(&release(4, token, "nightly"));
         assert_eq!(holder.receive(), Reply::Released { request_id: id(4) });
-        drain.ends_with(0, "drained: no lock is held. This lasts until");
+        let done = "drained: no lock is held. This lasts until the server restarts, or most nodes \
+                    of its cluster restart at once;";
+        drain.ends_with(0, done);
 
         server.stop();
         Client::open(start(&settings).address()).take(1, "free", 1);
