@@ -142,7 +142,7 @@ def test_a_wait_without_an_end_gives_up_its_turn_at_a_full_broker_after_255_s(
 
     times, caller = iter([0, 254, 254, 255]), threading.current_thread()
 
-    # Threads that watch the leases of earlier tests read this clock too.
+    # Other threads may read this clock too.
     def monotonic() -> float:
         return next(times) if threading.current_thread() is caller else time.monotonic()
 
