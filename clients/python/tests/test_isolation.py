@@ -10,14 +10,17 @@ TWO_TESTS = """
 import threading
 from ticketing.locks import Lock
 
+watchers = []
+
 def test_leaves_a_lock(ticketing_broker):
-    assert Lock(ticketing_broker, "k", 30).acquire()
+    assert Lock(ticketing_broker, "k", 60).acquire()
+    ticketing_broker.close()
+    watchers.extend(t for t in threading.enumerate() if t.name == "ticketing-lease-end")
 
 def test_outlasts_its_watcher(caplog):
-    for thread in threading.enumerate():
-        if thread.name == "ticketing-lease-end":
-            thread.join(20)
-            assert not thread.is_alive()
+    (watcher,) = watchers
+    watcher.join(20)
+    assert not watcher.is_alive()
     assert not caplog.records
 """
 
