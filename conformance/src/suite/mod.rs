@@ -1,5 +1,6 @@
 //! Defines what a scenario is, runs the scenarios of `groups`, and reports their results.
 
+mod drivers;
 pub(crate) mod group;
 pub(crate) mod report;
 pub(crate) mod runner;
