@@ -61,6 +61,13 @@ pub(super) async fn announce(server: &mut MockServer, broker: &Broker, slot: u8)
     call.expect("error Timeout").await.map(drop)
 }
 
+/// Starts a cluster of three, and a broker that knows `slot` as its leader.
+pub(super) async fn led_by(context: &TestContext, slot: u8) -> Check<(MockServer, Broker)> {
+    let (mut server, broker) = context.cluster(3).await?;
+    announce(&mut server, &broker, slot).await?;
+    Ok((server, broker))
+}
+
 async fn always(server: &mut MockServer, broker: &Broker, slot: usize) -> Check {
     for _ in 0..6 {
         same("slot of a request", slot, probe(server, broker).await?.slot)?;

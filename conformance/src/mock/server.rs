@@ -36,8 +36,7 @@ pub(crate) struct MockServer {
     /// The answer to a client's name. `None` if it is not answered. Names are no events: each is
     /// kept with its connection.
     pub(crate) name_answer: Option<Answer>,
-    /// If set, each request but a name is followed by an `L` with this slot, so that only an
-    /// unanswered probe makes a connection silent.
+    /// If set, each request but a name is followed by an `L` with this slot, as a sign of life.
     pub(crate) heartbeat: Option<u8>,
     /// Number of connections that the client closed during the handshake.
     given_up: usize,

@@ -187,8 +187,8 @@ impl TestContext {
         self.connected(Identity::cluster(voter_count), "").await
     }
 
-    /// Like [`Self::cluster`], with three nodes that do not seem silent when they leave a request
-    /// unanswered, unless that is a probe.
+    /// Like [`Self::cluster`], with three nodes that follow each request with an `L`. So a client
+    /// that closes one connection as silent keeps the others that it has used since.
     pub(crate) async fn lively(&self, more: &str) -> Check<(MockServer, Broker)> {
         let (mut server, broker) = self.connected(Identity::cluster(3), more).await?;
         server.heartbeat = Some(NO_SLOT);

@@ -44,7 +44,10 @@ async fn any_byte_ends_a_suspicion() {
     first.request().await;
     assert!(stays_open(&mut first, Duration::from_millis(2499)).await);
     first.send(b"R").await;
-    assert!(stays_open(&mut first, seconds(3)).await);
+
+    // The release is still unanswered, so the silence counts again from that byte.
+    assert!(stays_open(&mut first, Duration::from_millis(2499)).await);
+    assert!(!stays_open(&mut first, Duration::from_millis(10)).await);
 }
 
 #[tokio::test(start_paused = true)]
