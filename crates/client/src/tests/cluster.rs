@@ -191,6 +191,30 @@ async fn a_release_goes_to_another_node_if_the_leader_does_not_answer() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_release_forgets_its_oldest_unanswered_attempt_first() {
+    const KEPT_COUNT: usize = crate::limits::SILENT_ATTEMPT_COUNT_MAX;
+    let (broker, mut network) = cluster();
+    let (_, mut peer) = network.accept_slot().await;
+    let call = acquiring(&broker, "k", options(5, 250));
+    let request = peer.request().await;
+    peer.reply(request.granted(8)).await;
+    drop(granted(call).await);
+
+    // The first attempt ends while the list is full, and two more attempts then overflow the list.
+    let mut attempts = Vec::new();
+    for index in 0..KEPT_COUNT + 3 {
+        attempts.push(peer.request().await);
+        peer.reply(Reply::Leader { leader: None }).await;
+        if index == KEPT_COUNT {
+            peer.reply(Reply::Indeterminate { request_id: attempts[0].id }).await;
+        }
+    }
+
+    peer.reply(attempts[KEPT_COUNT - 1].released()).await;
+    assert_eq!(peer.next().await, None, "the late answer ends the retries");
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_leader_that_pauses_is_connected_at_once_when_it_is_named() {
     for is_named in [false, true] {
         let (_broker, mut network) = cluster();
