@@ -51,6 +51,7 @@ async fn run(context: TestContext, input: Input) -> Check {
         Kind::Address => address(&context, &input).await,
         Kind::Cluster => cluster(&context, &input).await,
         Kind::CaFile => ca_file(&context, &input).await,
+        Kind::MissingCaPath => missing_ca_path(&context, &input).await,
         Kind::CaPath => context.alone(move |context| ca_path(context, input)).await,
     }
 }
@@ -155,6 +156,22 @@ async fn ca_path(context: TestContext, input: Input) -> Check {
     let growth = context.usage()?.peak_bytes.saturating_sub(before);
     if growth > REFUSAL_SIZE_BYTES_MAX {
         return fail(format!("at most {REFUSAL_SIZE_BYTES_MAX} more bytes"), growth.to_string());
+    }
+    Ok(())
+}
+
+/// The error shows a mistyped path, but not a secret that was given in place of a path.
+async fn missing_ca_path(context: &TestContext, input: &Input) -> Check {
+    let server = MockServer::listen(Identity::single()).await?;
+    let options = format!("addrs={} mode=single tls=ca:{}", server.addresses(), input.text);
+    let mut open = context.send_open(&format!("{options} explain=yes"));
+
+    let Some(secret) = &input.hides else {
+        return open.explains("InvalidInput", &[&input.text]).await.map(drop);
+    };
+    let message = open.explains("InvalidInput", &["path"]).await?;
+    if message.contains(secret) {
+        return fail("a message without the secret", message);
     }
     Ok(())
 }

@@ -19,6 +19,7 @@ pub(crate) struct Input {
     pub(crate) value: String,
     #[serde(default)]
     pub(crate) says: Vec<String>,
+    pub(crate) hides: Option<String>,
     pub(crate) host: Option<IpAddr>,
     #[serde(default)]
     pub(crate) upper_case_fingerprint: bool,
@@ -37,6 +38,7 @@ pub(crate) enum Kind {
     Cluster,
     CaFile,
     CaPath,
+    MissingCaPath,
 }
 
 #[derive(Clone, Copy, Debug, Deserialize, PartialEq, Eq)]
@@ -55,6 +57,16 @@ enum Encoding {
     Utf16Le,
     #[serde(rename = "utf-16be")]
     Utf16Be,
+}
+
+impl Encoding {
+    fn encode(self, text: &str) -> Vec<u8> {
+        match self {
+            Self::Utf8 => text.into(),
+            Self::Utf16Le => text.encode_utf16().flat_map(u16::to_le_bytes).collect(),
+            Self::Utf16Be => text.encode_utf16().flat_map(u16::to_be_bytes).collect(),
+        }
+    }
 }
 
 pub(crate) fn load<T: DeserializeOwned>(path: &Path) -> Result<T, String> {
@@ -90,10 +102,10 @@ impl Input {
         if let Some(line_end) = &self.line_end {
             text = text.replace('\n', line_end);
         }
-        Ok(match self.encoding {
-            Encoding::Utf8 => text.into_bytes(),
-            Encoding::Utf16Le => text.encode_utf16().flat_map(u16::to_le_bytes).collect(),
-            Encoding::Utf16Be => text.encode_utf16().flat_map(u16::to_be_bytes).collect(),
-        })
+
+        // Each `{switch}` changes between the file's encoding and UTF-8.
+        let encodings = [self.encoding, Encoding::Utf8].into_iter().cycle();
+        let parts = text.split("{switch}").zip(encodings);
+        Ok(parts.flat_map(|(part, encoding)| encoding.encode(part)).collect())
     }
 }
