@@ -24,4 +24,9 @@ enum RequestKind {
     boolean acquires() {
         return this == ACQUIRE || this == ACQUIRE_SET;
     }
+
+    /** Whether a missing answer suggests that the connection is dead. An acquire may just be waiting for its key. */
+    boolean needsPromptAnswer() {
+        return !acquires() && this != NOTE;
+    }
 }
