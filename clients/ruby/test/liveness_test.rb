@@ -36,6 +36,19 @@ class LivenessTest < Minitest::Test
     end
   end
 
+  def test_a_release_returns_to_a_leader_whose_socket_was_full
+    world = World.cluster
+    leader = world.connections.first
+    world.release
+    world.pass(2) # The first attempt is never written.
+    follower, request = world.one
+    refute_same leader, follower
+
+    world.reply(follower, "M", request.request_id, 0)
+    world.pass(0.1)
+    assert_same leader, world.one.first
+  end
+
   def test_a_client_that_was_stopped_reads_before_it_closes
     world = World.single
     world.acquire("k", wait: 60)
