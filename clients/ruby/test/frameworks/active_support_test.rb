@@ -24,6 +24,12 @@ class ActiveSupportTest < Minitest::Test
     output
   end
 
+  def test_to_json_writes_only_a_description
+    output = while_holding("puts [broker, ticket].to_json, [broker.inspect, ticket.inspect].to_json")
+    written, described = output.lines
+    assert_equal described, written
+  end
+
   def test_deep_dup_leaves_the_lock_held
     assert_equal "held\n", while_holding(<<~RUBY)
       20.times { { broker: broker, ticket: ticket }.deep_dup }
