@@ -30,6 +30,20 @@ class InputsTest < Minitest::Test
     [message, Settings.shown([key.b])].each { |text| assert_match(/\A[ -~]+\z/, text) }
   end
 
+  def test_no_timeout_of_ready_ends_the_broker
+    script = Script.new
+    Ticketing.open(script.address) do |broker|
+      [nil, "5", Float::NAN, 1i].each { |timeout| assert_raises(InvalidInputError) { broker.ready(timeout) } }
+
+      calls = [Float::INFINITY, 10**30].map { |timeout| Thread.new { broker.ready(timeout) } }
+      assert_raises(NotConnectedError) { broker.ready(0.05) }
+      script.accept
+      calls.each { |call| assert call.join(Server::TIMEOUT) }
+    end
+  ensure
+    script.close
+  end
+
   def store(bytes)
     Dir.mktmpdir do |directory|
       File.binwrite("#{directory}/ca", bytes)

@@ -89,6 +89,13 @@ module Ticketing
                   wait_max&.positive?)
       end
 
+      # @return [Float] the timeout of Broker#ready in seconds, which may be infinite
+      def check_timeout(seconds)
+        return seconds.to_f if real?(seconds) && !seconds.to_f.nan?
+
+        raise InvalidInputError, "timeout #{seconds.inspect}: give a number of seconds"
+      end
+
       # @return [String] the bytes of a token without a final line end, or none
       def check_token(token)
         return "".b.freeze if token.nil?
