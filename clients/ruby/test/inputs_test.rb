@@ -44,6 +44,13 @@ class InputsTest < Minitest::Test
     script.close
   end
 
+  def test_no_cause_of_an_error_quotes_a_secret_that_was_given_as_a_path
+    secret = "5e" * 32
+    [-> { World.settings(tls: secret) }, -> { TokenFile.read(secret) }].each do |reading|
+      refute_includes assert_raises(InvalidInputError, &reading).full_message, secret
+    end
+  end
+
   def store(bytes)
     Dir.mktmpdir do |directory|
       File.binwrite("#{directory}/ca", bytes)

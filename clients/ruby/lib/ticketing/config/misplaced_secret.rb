@@ -1,0 +1,23 @@
+# frozen_string_literal: true
+
+module Ticketing
+  # Detects a private key or a token that was given where a file path is expected.
+  # @api private
+  module MisplacedSecret
+    # `-----BEGIN` in plain text, and in Base64 at each of the three possible byte alignments.
+    PEM_MARKS = Regexp.union("-----BEGIN", "LS0tLS1CRUdJT", "0tLS0tQkVHSU", "tLS0tLUJFR0lO")
+    # A line with a token as `cluster new` and `openssl rand -hex 32` generate it.
+    TOKEN_LINE = /\A[[:space:]"'\uFEFF]*\h{64}[[:space:]"'\uFEFF]*\z/
+    # What an error shows instead of such a path.
+    HIDDEN = "(hidden: looks like PEM text or a token, but a path is expected)"
+
+    # Ask before opening the file, because the system's error would quote the path too.
+    # @return [Boolean] whether the path doesn't exist and looks like the content of a key or token file
+    def self.match?(path)
+      text = path.dup.force_encoding(Encoding::UTF_8).scrub
+      looks_secret = text.gsub(/[[:space:]]/, "").match?(PEM_MARKS) || text.each_line.any?(TOKEN_LINE)
+      looks_secret && (text.include?("\0") || !File.exist?(path))
+    end
+  end
+  private_constant :MisplacedSecret
+end
