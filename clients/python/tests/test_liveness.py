@@ -117,3 +117,16 @@ def test_a_stale_announcement_closes_nothing_and_ends_no_probes() -> None:
     world.sent()
     assert world.disconnects == []
     assert len(world.probes) == 2
+
+
+def test_a_release_returns_to_a_leader_to_which_it_was_never_sent() -> None:
+    world = World.cluster()
+    leader = world.connections[0]
+    world.release()
+    world.pass_time(2)  # A blocked event loop writes nothing.
+    follower, release = world.one()
+    assert follower is not leader
+
+    world.reply(follower, "M", release.request_id, 0)
+    world.pass_time(0.1)
+    assert world.one()[0] is leader
