@@ -58,6 +58,21 @@ test("the signal of a ticket aborts at the end of the lease, unless the lock was
   assert.deepEqual([early.aborted, released.signal.aborted], [false, false]);
 });
 
+test("the signal does not abort after the work has returned, even if the release fails", async (context) => {
+  const setAhead = injectWallClock(context);
+  const broker = connect((await serve({ onRequest: friendly() })).address);
+  const ticket = await broker.withLock("k", TIMES, async (ticket) => {
+    ticket.signal.throwIfAborted();
+    await broker.close();
+    return ticket;
+  });
+
+  setAhead(31_000);
+
+  assert.equal(ticket.remainingMs, 0);
+  assert.equal(ticket.signal.aborted, false);
+});
+
 test("the signal of a ticket has aborted even if the event loop was busy until then", async () => {
   const server = await serve({ onRequest: friendly() });
   const ticket = await connect(server.address).acquire("k", SHORT);
