@@ -7,7 +7,7 @@ target_include_directories(peers PRIVATE ../src)
 target_compile_definitions(peers PRIVATE _GNU_SOURCE)
 target_link_libraries(peers PUBLIC ticketing PkgConfig::CMOCKA)
 
-foreach(name unit blocking broker cancel client_name dev dial events hold latch lease line lookup release wait withdrawal)
+foreach(name unit blocking broker burst cancel client_name dev dial events hold latch lease line lookup release wait withdrawal)
   add_executable(test-${name} ${name}.c)
   target_include_directories(test-${name} PRIVATE ../src)
   target_compile_definitions(test-${name} PRIVATE _GNU_SOURCE)
@@ -55,7 +55,7 @@ add_test(NAME urls COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/url
 add_test(NAME vectors COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/vectors.py
   ${CMAKE_CURRENT_SOURCE_DIR}/../../../vectors $<TARGET_FILE:test-vectors>)
 add_test(NAME consumer COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/consumer.sh ${CMAKE_BINARY_DIR})
-set_tests_properties(unit blocking broker cancel client_name dev dial events hold latch portable-latch lease line lookup
+set_tests_properties(unit blocking broker burst cancel client_name dev dial events hold latch portable-latch lease line lookup
   release wait withdrawal exit exit-tls unload urls vectors consumer PROPERTIES TIMEOUT 120)
 # AddressSanitizer trips over the guard zones that a cancelled thread leaves on its stack. This keeps them off the stack.
 set_tests_properties(cancel PROPERTIES ENVIRONMENT ASAN_OPTIONS=detect_stack_use_after_return=1)
