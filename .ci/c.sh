@@ -24,7 +24,7 @@ build build-asan address,undefined Sanitized tests/all
 "${ctest[@]}" --test-dir build-asan
 if [ "${1:-}" = --thorough ]; then
   build build-tsan thread Sanitized tests/all
-  "${ctest[@]}" --test-dir build-tsan -E 'consumer|unit|urls|vectors'
+  "${ctest[@]}" --test-dir build-tsan -E 'android|consumer|unit|urls|vectors'
   build build-plain "" Release test-broker bench-callbacks
   # The thread of the test server never ends, so valgrind reports its stack as "possibly lost".
   valgrind --quiet --error-exitcode=1 --leak-check=full --show-leak-kinds=definite,indirect --errors-for-leak-kinds=definite,indirect build-plain/tests/test-broker

@@ -54,8 +54,9 @@ add_test(NAME urls COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/url
   ${CMAKE_CURRENT_SOURCE_DIR}/../../../vectors/inputs/urls.json $<TARGET_FILE:test-url_checker>)
 add_test(NAME vectors COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/vectors.py
   ${CMAKE_CURRENT_SOURCE_DIR}/../../../vectors $<TARGET_FILE:test-vectors>)
+add_test(NAME android COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/android.sh)
 add_test(NAME consumer COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/consumer.sh ${CMAKE_BINARY_DIR})
 set_tests_properties(unit blocking broker burst cancel client_name dev dial events hold latch portable-latch lease line lookup
-  release wait withdrawal exit exit-tls unload urls vectors consumer PROPERTIES TIMEOUT 120)
+  release wait withdrawal exit exit-tls unload urls vectors android consumer PROPERTIES TIMEOUT 120)
 # AddressSanitizer trips over the guard zones that a cancelled thread leaves on its stack. This keeps them off the stack.
 set_tests_properties(cancel PROPERTIES ENVIRONMENT ASAN_OPTIONS=detect_stack_use_after_return=1)
