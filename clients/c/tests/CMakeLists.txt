@@ -2,6 +2,9 @@ find_package(PkgConfig REQUIRED)
 pkg_check_modules(CMOCKA REQUIRED IMPORTED_TARGET cmocka)
 find_package(Python3 REQUIRED COMPONENTS Interpreter)
 
+# The tests call internal functions by their short names.
+add_compile_options("${TICKETING_RENAME_OPTION}")
+
 add_library(peers STATIC peers.c)
 target_include_directories(peers PRIVATE ../src)
 target_compile_definitions(peers PRIVATE _GNU_SOURCE)
@@ -55,8 +58,9 @@ add_test(NAME urls COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/url
 add_test(NAME vectors COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/vectors.py
   ${CMAKE_CURRENT_SOURCE_DIR}/../../../vectors $<TARGET_FILE:test-vectors>)
 add_test(NAME android COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/android.sh)
+add_test(NAME names COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/names.sh $<TARGET_FILE:ticketing>)
 add_test(NAME consumer COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/consumer.sh ${CMAKE_BINARY_DIR})
 set_tests_properties(unit blocking broker burst cancel client_name dev dial events hold latch portable-latch lease line lookup
-  release wait withdrawal exit exit-tls unload urls vectors android consumer PROPERTIES TIMEOUT 120)
+  release wait withdrawal exit exit-tls unload urls vectors android names consumer PROPERTIES TIMEOUT 120)
 # AddressSanitizer trips over the guard zones that a cancelled thread leaves on its stack. This keeps them off the stack.
 set_tests_properties(cancel PROPERTIES ENVIRONMENT ASAN_OPTIONS=detect_stack_use_after_return=1)
