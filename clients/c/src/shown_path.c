@@ -1,0 +1,66 @@
+#include "shown_path.h"
+
+#include <string.h>
+#include <unistd.h>
+
+#include "keys.h"
+
+/* The length of the tokens that `cluster new` and `openssl rand -hex 32` generate. */
+#define TOKEN_HEX_DIGIT_COUNT 64
+#define CHARACTER_SIZE_BYTES_MAX 4
+/* Unicode's white space, apart from the line feed. C has no \u escape for U+0085, so that one is given as bytes. */
+#define SPACES                                                                                                         \
+    u8" \t\v\f\r\xc2\x85\u00a0\u1680\u2000\u2001\u2002\u2003\u2004\u2005\u2006\u2007\u2008\u2009\u200a"                \
+    u8"\u2028\u2029\u202f\u205f\u3000"
+#define AROUND_TOKEN SPACES u8"\"'\ufeff"
+
+/* The start of PEM text, both plain and at each of the three offsets that it can have in Base64. */
+static const char *const PEM_MARKS[] = {"-----BEGIN", "LS0tLS1CRUdJT", "0tLS0tQkVHSU", "tLS0tLUJFR0lO"};
+
+/* Skips the characters at the start of `text` that occur in `set`. Both strings are UTF-8. */
+static const char *skip_any(const char *text, const char *set) {
+    while (*text != 0) {
+        size_t size = keys_utf8_sequence((const uint8_t *)text, strnlen(text, CHARACTER_SIZE_BYTES_MAX));
+        if (size == 0 || memmem(set, strlen(set), text, size) == NULL) {
+            break;
+        }
+        text += size;
+    }
+    return text;
+}
+
+/* Ignores white space inside the mark, because Base64 is often wrapped across lines. */
+static int begins_with_mark(const char *text, const char *mark) {
+    while (*mark != 0 && *text == *mark) {
+        text = skip_any(text + 1, SPACES "\n");
+        mark++;
+    }
+    return *mark == 0;
+}
+
+static int is_token_line(const char *line) {
+    const char *digits = skip_any(line, AROUND_TOKEN);
+    size_t digit_count = strspn(digits, "0123456789ABCDEFabcdef");
+    const char *end = skip_any(digits + digit_count, AROUND_TOKEN);
+    return digit_count == TOKEN_HEX_DIGIT_COUNT && (*end == 0 || *end == '\n');
+}
+
+static int looks_secret(const char *text) {
+    for (const char *at = text; *at != 0; at++) {
+        if ((at == text || at[-1] == '\n') && is_token_line(at)) {
+            return 1;
+        }
+
+        for (size_t index = 0; index < sizeof PEM_MARKS / sizeof *PEM_MARKS; index++) {
+            if (begins_with_mark(at, PEM_MARKS[index])) {
+                return 1;
+            }
+        }
+    }
+    return 0;
+}
+
+const char *shown_path(const char *path) {
+    int is_hidden = looks_secret(path) && access(path, F_OK) != 0;
+    return is_hidden ? "(hidden: looks like PEM text or a token, but a path is expected)" : path;
+}
