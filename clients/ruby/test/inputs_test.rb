@@ -44,10 +44,18 @@ class InputsTest < Minitest::Test
     script.close
   end
 
-  def test_no_cause_of_an_error_quotes_a_secret_that_was_given_as_a_path
-    secret = "5e" * 32
-    [-> { World.settings(tls: secret) }, -> { TokenFile.read(secret) }].each do |reading|
-      refute_includes assert_raises(InvalidInputError, &reading).full_message, secret
+  # Neither the error nor any of its causes may quote a line of the secret.
+  def assert_hidden(secret, &opening)
+    error = assert_raises(InvalidInputError, &opening)
+    assert_includes error.message, "(hidden: looks like PEM text or a token, but a path is expected)"
+    secret.each_line(chomp: true) { |line| refute_includes error.full_message, line }
+  end
+
+  def test_a_token_or_private_key_that_was_given_as_a_path_is_hidden
+    key = OpenSSL::PKey::EC.generate("prime256v1").to_pem
+    [key, "5e" * 32].each do |secret|
+      assert_hidden(secret) { World.settings(tls: secret) }
+      assert_hidden(secret) { TokenFile.read(secret) }
     end
   end
 
