@@ -11,10 +11,13 @@ import java.time.Duration;
 import java.util.Arrays;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.ExecutionException;
+import java.util.concurrent.ForkJoinWorkerThread;
 import java.util.concurrent.LinkedBlockingQueue;
 import java.util.concurrent.RejectedExecutionException;
 import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicInteger;
 import java.util.stream.IntStream;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
@@ -64,6 +67,31 @@ class CallbackTest {
                         broker.acquireAsync("k", TIMES).thenCompose(Ticket::releaseAsync).get());
             }
             assertEquals(2, server.peers.size());
+        }
+    }
+
+    @Test
+    void callbacksResumeAfterAShortageOfThreads() throws Exception {
+        AtomicInteger refusalsLeft = new AtomicInteger(3);
+        Timers timers = new Timers();
+        Callbacks callbacks = new Callbacks(null, timers, pool -> new ForkJoinWorkerThread(pool) {
+            @Override
+            public void start() {
+                if (refusalsLeft.getAndDecrement() > 0) {
+                    throw new OutOfMemoryError("unable to create native thread");
+                }
+                super.start();
+            }
+        });
+
+        try {
+            CountDownLatch done = new CountDownLatch(2);
+            callbacks.execute(done::countDown);
+            callbacks.execute(done::countDown);
+            assertTrue(done.await(20, TimeUnit.SECONDS));
+        } finally {
+            timers.close();
+            callbacks.close();
         }
     }
 

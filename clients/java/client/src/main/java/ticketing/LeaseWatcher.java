@@ -1,0 +1,88 @@
+package ticketing;
+
+import java.util.concurrent.Executor;
+import java.util.concurrent.Future;
+import java.util.concurrent.RejectedExecutionException;
+import java.util.concurrent.ScheduledThreadPoolExecutor;
+import java.util.concurrent.SynchronousQueue;
+import java.util.concurrent.ThreadPoolExecutor;
+import java.util.concurrent.TimeUnit;
+
+/**
+ * The threads that tell a broker's holders when their leases end.
+ *
+ * <p>The watcher has its own timer, because the program can block the others. The timer of {@code CompletableFuture}
+ * runs the stages that follow any {@code orTimeout}, and a direct executor runs callbacks on {@link Timers}.
+ */
+final class LeaseWatcher {
+    /** How long a thread that belongs to no open broker waits for more work before it ends. */
+    private static final long IDLE_SECONDS = 1;
+
+    /** Watches the leases that outlive their brokers. */
+    private static final ScheduledThreadPoolExecutor AFTER_CLOSE = newTimer();
+
+    private static final Executor SPARE_THREADS = new ThreadPoolExecutor(
+            0,
+            Integer.MAX_VALUE,
+            IDLE_SECONDS,
+            TimeUnit.SECONDS,
+            new SynchronousQueue<>(),
+            task -> Threads.daemon(task, "ticketing-lease-end"));
+
+    static {
+        AFTER_CLOSE.setKeepAliveTime(IDLE_SECONDS, TimeUnit.SECONDS);
+        AFTER_CLOSE.allowCoreThreadTimeOut(true);
+    }
+
+    private final ScheduledThreadPoolExecutor timer = newTimer();
+    private final Executor callbacks;
+
+    LeaseWatcher(Executor callbacks) {
+        this.callbacks = callbacks;
+        // By the time a lock is held, the process may have run out of threads.
+        timer.prestartCoreThread();
+    }
+
+    /** Runs a short task after {@code nanos}, even if the broker is closed. */
+    Future<?> after(long nanos, Runnable task) {
+        try {
+            return timer.schedule(task, nanos, TimeUnit.NANOSECONDS);
+        } catch (RejectedExecutionException closed) {
+            return AFTER_CLOSE.schedule(task, nanos, TimeUnit.NANOSECONDS);
+        }
+    }
+
+    /** Passes a notice from the timer's thread to the callback executor. */
+    void deliver(Runnable notice) {
+        Thread watching = Thread.currentThread();
+        callbacks.execute(() -> {
+            if (Thread.currentThread() == watching) {
+                // The executor has handed the task back, and a slow action here would delay all other holders.
+                deliverOnSpareThread(notice);
+            } else {
+                notice.run();
+            }
+        });
+    }
+
+    /** Runs a notice without the callback executor. The calling thread is the last resort if no thread can start. */
+    void deliverOnSpareThread(Runnable notice) {
+        try {
+            SPARE_THREADS.execute(notice);
+        } catch (OutOfMemoryError noThread) {
+            notice.run();
+        }
+    }
+
+    /** Ends the timer's thread as soon as it has run the tasks that are already scheduled. */
+    void close() {
+        timer.shutdown();
+    }
+
+    private static ScheduledThreadPoolExecutor newTimer() {
+        ScheduledThreadPoolExecutor created =
+                new ScheduledThreadPoolExecutor(1, task -> Threads.daemon(task, "ticketing-leases"));
+        created.setRemoveOnCancelPolicy(true);
+        return created;
+    }
+}
