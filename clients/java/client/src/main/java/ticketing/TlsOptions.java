@@ -145,6 +145,7 @@ public final class TlsOptions {
         try {
             return Path.of(ca);
         } catch (InvalidPathException invalid) {
+            MisplacedSecrets.refuse("TLS CA file", ca);
             throw new TicketingException.InvalidInput("TLS CA file " + Keys.escaped(ca) + ": " + invalid.getReason()
                     + "; name a PEM file with CA certificates");
         }
