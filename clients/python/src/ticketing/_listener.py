@@ -2,14 +2,17 @@
 
 from __future__ import annotations
 
+import asyncio
 import logging
 import threading
-from collections.abc import Callable
+from collections.abc import Callable, Coroutine
 
 from ._errors import TicketingError
 from ._log import Log
 
 _LOGGER = logging.getLogger("ticketing")
+#: The async callbacks that are running. An event loop refers to its tasks only weakly.
+_TASKS: set[asyncio.Task[object]] = set()
 
 
 class Listener:
@@ -54,12 +57,38 @@ def run(
         log.log(logging.ERROR, message, exc_info=error)
 
 
+def run_in_loop(callback: Callable[[], object]) -> None:
+    """Call a function of the program in the running event loop. A coroutine becomes a task."""
+
+    def start() -> None:
+        if isinstance(result := callback(), Coroutine):
+            task = asyncio.create_task(result)
+            _TASKS.add(task)
+            task.add_done_callback(_end_task)
+
+    run(start)
+
+
+def _end_task(task: asyncio.Task[object]) -> None:
+    _TASKS.discard(task)
+    if not task.cancelled():
+        run(task.result)  # This logs the task's exception.
+
+
 def run_in_thread(callback: Callable[[], object]) -> None:
-    """Call a function of the program in a thread of its own, where it can wait for the broker."""
+    """Call a function of the program in a thread of its own, where it can wait for the broker.
+
+    A coroutine runs in a new event loop in that thread.
+    """
+
+    def call() -> None:
+        if isinstance(result := callback(), Coroutine):
+            asyncio.run(result)
+
     thread = threading.Thread(
-        target=run, args=(callback, BaseException), name="ticketing-callback", daemon=True
+        target=run, args=(call, BaseException), name="ticketing-callback", daemon=True
     )
     try:
         thread.start()
     except RuntimeError:  # The system has no more threads.
-        run(callback, BaseException)
+        run(call, BaseException)
