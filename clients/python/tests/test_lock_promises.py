@@ -120,6 +120,24 @@ def test_an_earlier_renewal_does_not_confirm_an_extension(
     run(program, timeout=100, lease=100, hold_max=hold_max)
 
 
+@plain_and_long
+def test_the_wait_for_the_server_does_not_use_up_an_extension(
+    run: Run, proxy: Proxy, hold_max: int | None
+) -> None:
+    async def program(holder: Holder) -> None:
+        async with unanswered(proxy):
+            extension = holder.call("reacquire")
+
+        healed_at = time.monotonic()
+        proxy.answers.silence(0)
+        assert await extension
+
+        assert await holder.call("owned")  # After this renewal, only the timeout limits the lock.
+        assert holder.valid_before >= healed_at + 100
+
+    run(program, timeout=100, lease=100, hold_max=hold_max)
+
+
 def test_an_unconfirmed_release_gives_the_lock_up(
     run: Run, proxy: Proxy, ticketing_broker: Broker
 ) -> None:
