@@ -24,6 +24,9 @@ MISTAKES: dict[str, Callable[[], object]] = {
     "option": lambda: Broker.from_url(URL, pending_limit=0),
     "mapping": lambda: Broker.from_env({"TICKETING_URL": f"{URL}:port"}),
     "environment": Broker.from_env,
+    "token as path": lambda: Broker.from_env({"TICKETING_TOKEN_FILE": SECRET}),
+    "key as path": lambda: Broker("127.0.0.1", ssl=f"-----BEGIN {SECRET}"),
+    "key as bytes": lambda: Broker("127.0.0.1", ssl=SECRET.encode()),  # type: ignore[arg-type]
     "no event loop": lambda: AsyncBroker.from_url(URL),
 }
 

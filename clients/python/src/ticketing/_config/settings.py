@@ -154,7 +154,8 @@ def _context(ssl: bool | str | os.PathLike[str] | _ssl.SSLContext) -> _ssl.SSLCo
         return lenient(_ssl.create_default_context()) if ssl else None
     if not isinstance(ssl, (str, os.PathLike)):
         raise InvalidInputError(
-            f"ssl must be True, False, the path of a CA file or an ssl.SSLContext, not {ssl!r}"
+            "ssl must be True, False, the path of a CA file or an ssl.SSLContext, "
+            f"not {type(ssl).__name__}"
         )
     if not os.fspath(ssl):  # Python would use the system's authorities.
         raise InvalidInputError("ssl is an empty path: give the path of a CA file, True or False")
