@@ -20,6 +20,10 @@
 
   const isLoopback = (host) => LOOPBACK.test(host);
   const isIpv6 = (host) => host.startsWith("[");
+  /** Whether a host is a name rather than an IP address. @type {(host: string) => boolean} */
+  const isName = (host) => !isIpv6(host) && !/^[\d.]+$/.test(host);
+  /** Whether a host can only be reached over IPv6. @type {(host: string, hasIpv6Names: boolean) => boolean} */
+  const needsIpv6 = (host, hasIpv6Names) => (isName(host) ? hasIpv6Names : isIpv6(host));
 
   /** Whether the proposed addresses are those of one machine. */
   const isTrial = (place, count) => count === 1 || TRIAL_PLACES.includes(place);
@@ -81,7 +85,7 @@
   ];
 
   /** The error in an address, which continues "The address ...". */
-  const addressFault = (text, place, count, hasMetrics) => {
+  const addressFault = (text, place, count, hasMetrics, hasIpv6Names) => {
     if (text === "") return "is missing. Type the name or the IP address of the machine.";
     if (characterFault(text)) return characterFault(text);
     if (text.includes("://")) return 'begins with a scheme. Leave out everything up to "://".';
@@ -90,8 +94,8 @@
     if (!address) return `is not HOST or HOST:PORT. Type it like locks.example or locks.example:${PORT}`;
     if (hostFault(address.host)) return hostFault(address.host);
     if (/^(0\.0\.0\.0|\[::\])$/.test(address.host)) return "is not that of a machine. Type the one that clients connect to.";
-    if (count > 1 && CONTAINER_PLACES.includes(place) && isIpv6(address.host)) {
-      return "is IPv6, which containers do not reach by default. Type a name or an IPv4 address.";
+    if (count > 1 && CONTAINER_PLACES.includes(place) && needsIpv6(address.host, hasIpv6Names)) {
+      return "is IPv6, which containers do not reach by default. Type an IPv4 address, or a name that has one.";
     }
     const offset = Math.max(...portOffsets(count, hasMetrics));
     const portMax = PORT_MAX - offset;
@@ -122,11 +126,11 @@
   };
 
   /** The nodes with the typed addresses, and the error of each, if any. */
-  const readNodes = (place, typed, hasMetrics = false) => {
+  const readNodes = (place, typed, hasMetrics = false, hasIpv6Names = false) => {
     const texts = typed.map((text) => text.trim());
     const nodes = texts.map((text, at) => ({ number: at + 1, ...parse(text) }));
     const faults = texts.map((text) => {
-      const found = addressFault(text, place, texts.length, hasMetrics);
+      const found = addressFault(text, place, texts.length, hasMetrics, hasIpv6Names);
       return found && `The address ${found}`;
     });
     nodes.forEach((node, at) => {
@@ -147,9 +151,10 @@
     PEER_PORT_OFFSET,
     PORT,
     characterFault,
-    isIpv6,
     isLoopback,
+    isName,
     isTrial,
+    needsIpv6,
     proposed,
     readNodes,
   });

@@ -49,7 +49,7 @@ test("what is wrong with an address is said with its remedy", () => {
   ];
   for (const [typed, expected] of cases) assert.match(faults("shell", typed)[0] ?? "", expected, typed);
   assert.match(faults("shell", "a:65000", "b", "c")[0], /from 1 to 64535: nodes talk/);
-  assert.match(faults("docker", "[2001:db8::1]", "b", "c")[0], /Type a name or an IPv4 address/);
+  assert.match(faults("docker", "[2001:db8::1]", "b", "c")[0], /Type an IPv4 address/);
 });
 
 test("what is wrong with an image is said with its remedy", () => {
