@@ -85,4 +85,14 @@ inside dpkg --purge ticketing-server
 for path in /etc/ticketing /var/lib/ticketing /usr/bin/ticketing-server; do
   [ ! -e "$root$path" ] || fail "purging the package leaves $path"
 done
+
+# The state directory may have a disk of its own.
+inside dpkg --install /new.deb
+state="$root/var/lib/ticketing"
+mkdir "$state"
+mount -t tmpfs tmpfs "$state"
+mkdir "$state/lost+found"
+touch "$state/state"
+inside dpkg --purge ticketing-server || fail "the package cannot be purged if the state directory is a mount point"
+[ "$(ls -A "$state")" = lost+found ] || fail "after a purge, the mount point contains: $(ls -A "$state")"
 echo "$(basename "$0"): passed"
