@@ -10,4 +10,12 @@ spec:
   maxUnavailable: 1
   selector:
     matchLabels: {{- include "ticketing.selector" . | nindent 6 }}
+    # A parent may use the chart twice, and Kubernetes refuses to evict a pod that two budgets select.
+    matchExpressions:
+      - key: statefulset.kubernetes.io/pod-name
+        operator: In
+        values:
+          {{- range until (int .Values.replicas) }}
+          - {{ include "ticketing.name" $ }}-{{ . }}
+          {{- end }}
 {{- end }}
