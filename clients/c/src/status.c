@@ -32,10 +32,10 @@ static const struct {
                                       "fingerprint; check the client's token and fingerprint; in a URL, "
                                       "a colon before the @ is part of the token: write ticketing://TOKEN@HOST"},
     [TICKETING_ERROR_NO_LEADER] = {"NoLeader",
-                                   "no server grants locks now: after a crash the service waits for old leases to end, "
-                                   "a cluster needs a majority of its nodes; wait longer or try again; "
-                                   "if it persists, ticketing-server status shows the cause, such as a failed disk "
-                                   "or an operator's drain"},
+                                   "no server grants locks now: an operator may be draining the service, "
+                                   "the cluster may have no leader, or old leases may have to end after a crash; "
+                                   "wait longer or try again; if it persists, "
+                                   "ticketing-server status shows the cause, such as a failed disk"},
     [TICKETING_ERROR_REJECTED] = {"Rejected", "the server rejected the request's values; check the server's version"},
     [TICKETING_ERROR_INSUFFICIENT_LEASE] = {"InsufficientLease",
                                             "the lock was granted with too little lease left and is being released; "
@@ -47,8 +47,10 @@ static const struct {
     [TICKETING_ERROR_RESOURCES] = {"Resources",
                                    "no memory, thread or file descriptor is available; free some and try again"},
     [TICKETING_ERROR_LEASE_ENDED] = {"LeaseEnded",
-                                     "the work took longer than the lease, so another client may have held "
-                                     "the lock meanwhile; ask for a longer lease"},
+                                     "the work took longer than the lease, or the lock was lost earlier, "
+                                     "so another client may have held it meanwhile; "
+                                     "if the work needs more time, ask for a longer lease or hold; "
+                                     "otherwise check whether renewals failed or an operator freed the key"},
     [TICKETING_ERROR_HOLD_REFUSED] = {"HoldRefused",
                                       "the server does not allow long holds; start it, or every node of a "
                                       "cluster, with --long-holds or TICKETING_LONG_HOLDS=true"},
