@@ -16,6 +16,8 @@ from ticketing import AsyncBroker, Broker, InvalidInputError, Listener
 
 SECRET = "5ec2e7" * 10 + "abcd"
 URL = f"ticketing://{SECRET}@127.0.0.1"
+#: The prefix keeps the middle line from being recognised as a token.
+KEY = f"-----BEGIN PRIVATE KEY-----\nMIGH{SECRET}\n-----END PRIVATE KEY-----\n"
 
 MISTAKES: dict[str, Callable[[], object]] = {
     "address": lambda: Broker("[no]:1", token=SECRET),
@@ -25,7 +27,8 @@ MISTAKES: dict[str, Callable[[], object]] = {
     "mapping": lambda: Broker.from_env({"TICKETING_URL": f"{URL}:port"}),
     "environment": Broker.from_env,
     "token as path": lambda: Broker.from_env({"TICKETING_TOKEN_FILE": SECRET}),
-    "key as path": lambda: Broker("127.0.0.1", ssl=f"-----BEGIN {SECRET}"),
+    "key as path": lambda: Broker("127.0.0.1", ssl=KEY),
+    "key as path in a variable": lambda: Broker.from_env({"TICKETING_TLS_CA": KEY}),
     "key as bytes": lambda: Broker("127.0.0.1", ssl=SECRET.encode()),  # type: ignore[arg-type]
     "no event loop": lambda: AsyncBroker.from_url(URL),
 }
@@ -47,6 +50,12 @@ def test_a_failed_constructor_shows_no_secret(
     with pytest.raises((InvalidInputError, RuntimeError)) as raised:
         MISTAKES[mistake]()
     assert SECRET not in uploaded(raised.value)
+
+
+@pytest.mark.parametrize("mistake", ["token as path", "key as path", "key as path in a variable"])
+def test_the_error_explains_why_a_path_is_hidden(mistake: str) -> None:
+    with pytest.raises(InvalidInputError, match="hidden: looks like PEM text or a token"):
+        MISTAKES[mistake]()
 
 
 def test_the_cause_and_the_programs_own_variables_remain() -> None:
