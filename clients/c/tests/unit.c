@@ -3,16 +3,22 @@
 #include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include <cmocka.h>
 
 #include "buffer.h"
+#include "ca_file.h"
+#include "file.h"
 #include "keys.h"
 #include "options.h"
 #include "timer.h"
 #include "tls.h"
+
+#define SECRET "0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef"
 
 static void key_rule(void **state) {
     (void)state;
@@ -190,6 +196,65 @@ static void an_expired_ca_asks_for_a_restart(void **state) {
     SSL_CTX_free(context);
 }
 
+/* Checks that the options are refused without showing SECRET, and frees them. */
+static void assert_secret_is_hidden(ticketing_options *options) {
+    ticketing_broker *broker = NULL;
+    assert_int_equal(ticketing_broker_new(options, &broker), TICKETING_ERROR_INVALID_INPUT);
+    assert_null(strstr(ticketing_options_error(options), SECRET));
+    assert_non_null(strstr(ticketing_options_error(options), "(hidden: looks like PEM text or a token"));
+    ticketing_options_free(options);
+}
+
+static void a_token_given_as_a_path_is_hidden(void **state) {
+    (void)state;
+    ticketing_options *options = ticketing_options_new();
+    assert_int_equal(ticketing_options_set_url(options, "ticketing://127.0.0.1?token_file=" SECRET), TICKETING_OK);
+    assert_secret_is_hidden(options);
+}
+
+static void a_key_given_as_a_path_is_hidden(void **state) {
+    (void)state;
+    const char *key = "-----BEGIN PRIVATE KEY-----\nMIGH" SECRET "\n-----END PRIVATE KEY-----\n";
+    ticketing_options *options = ticketing_options_new();
+    assert_int_equal(ticketing_options_add_address(options, "127.0.0.1"), TICKETING_OK);
+    assert_int_equal(ticketing_options_set_tls_ca_file(options, key), TICKETING_OK);
+    assert_secret_is_hidden(options);
+}
+
+/* Appends a certificate file, with `ending` in place of its final line feed. */
+static void append_certificate(int fd, const char *path, const char *ending) {
+    buffer pem = {0};
+    assert_null(file_read(path, CA_FILE_SIZE_BYTES_MAX, &pem));
+    dprintf(fd, "%.*s%s", (int)buffer_size(&pem) - 1, (const char *)buffer_bytes(&pem), ending);
+    buffer_free(&pem);
+}
+
+/* Returns how many of two certificates are trusted if only `separator` is between them. */
+static int count_trusted(const char *separator) {
+    char path[] = "ca-XXXXXX";
+    int fd = mkstemp(path);
+    append_certificate(fd, CERTIFICATES "/rsa-root.pem", separator);
+    append_certificate(fd, CERTIFICATES "/other-root.pem", "\n");
+    close(fd);
+
+    X509_STORE *store = X509_STORE_new();
+    const char *problem = ca_file_load(store, path);
+    int count = sk_X509_OBJECT_num(X509_STORE_get0_objects(store));
+    X509_STORE_free(store);
+    unlink(path);
+
+    assert_null(problem);
+    return count;
+}
+
+static void a_comment_on_an_end_line_hides_the_next_certificate(void **state) {
+    (void)state;
+    assert_int_equal(count_trusted(" "), 2);
+    assert_int_equal(count_trusted("; The new CA\n"), 2);
+    assert_int_equal(count_trusted("# "), 1);
+    assert_int_equal(count_trusted("; "), 1);
+}
+
 static void statuses_have_names(void **state) {
     (void)state;
     ticketing_status rejected = (ticketing_status)(TICKETING_ERROR_REJECTED + 256 * 6);
@@ -211,6 +276,9 @@ int main(void) {
         cmocka_unit_test(values_are_accepted_as_people_type_them),
         cmocka_unit_test(a_server_name_needs_tls),
         cmocka_unit_test(an_expired_ca_asks_for_a_restart),
+        cmocka_unit_test(a_token_given_as_a_path_is_hidden),
+        cmocka_unit_test(a_key_given_as_a_path_is_hidden),
+        cmocka_unit_test(a_comment_on_an_end_line_hides_the_next_certificate),
         cmocka_unit_test(statuses_have_names),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -8,6 +8,8 @@ namespace Ticketing.Tests
     [TestFixture]
     public sealed class InputTests
     {
+        private const string Secret = "0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef";
+
         [Test]
         public void AnAddressMayLackItsPort()
         {
@@ -35,6 +37,14 @@ namespace Ticketing.Tests
             Refuses("/dev/zero: it is larger than 4 MiB", () => TlsOptions.CaFile("/dev/zero"));
 
         [Test]
+        public void ATokenGivenAsAPathIsHidden() =>
+            HidesSecret(() => Broker.FromUrl("ticketing://127.0.0.1?token_file=" + Secret));
+
+        [Test]
+        public void AKeyGivenAsAPathIsHidden() =>
+            HidesSecret(() => TlsOptions.CaFile($"-----BEGIN PRIVATE KEY-----\nMIGH{Secret}\n-----END PRIVATE KEY-----\n"));
+
+        [Test]
         public void TheErrorOfALimitNamesTheWayBeyondIt()
         {
             Refuses("WithWaitMax", () => new AcquireOptions(TimeSpan.FromSeconds(256), TimeSpan.FromSeconds(30)));
@@ -46,6 +56,13 @@ namespace Ticketing.Tests
         [Test]
         public void AKeyInAMessageIsEscaped() =>
             Refuses("\"a\\u000a\\u007f\\u0085\\u202eü\"", () => Keys.Checked("a\n\u007f\u0085\u202eü"));
+
+        private static void HidesSecret(TestDelegate call)
+        {
+            string withCauses = Assert.Throws<InvalidInputException>(call)!.ToString();
+            Assert.That(withCauses, Does.Not.Contain(Secret));
+            Assert.That(withCauses, Does.Contain("(hidden: looks like PEM text or a token"));
+        }
 
         private static void Refuses(string part, TestDelegate call) =>
             Assert.That(Assert.Throws<InvalidInputException>(call)!.Message, Does.Contain(part));
