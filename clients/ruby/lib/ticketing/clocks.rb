@@ -1,8 +1,8 @@
 # frozen_string_literal: true
 
 module Ticketing
-  # The clocks, in seconds. The monotonic one can stand still while the machine is suspended, unlike the wall
-  # clock. Both are real even while a program's test fakes time, because the server's leases are.
+  # Reads the monotonic and wall clocks, in seconds. Unlike the wall clock, the monotonic clock can stop while
+  # the machine is suspended. Both ignore tools that fake time in tests, because leases run in real time.
   # @api private
   module Clocks
     # Tools such as Timecop replace Process.clock_gettime, but not the module's instance method.

@@ -32,13 +32,13 @@ module Ticketing
                             "call of ticketing_server, before ticketing_broker"
     end
 
-    # The test's broker for {#ticketing_server}.
+    # Returns this test's broker, which connects to {#ticketing_server} and is closed after the test.
     # @return [Broker]
     def ticketing_broker
       @ticketing_broker ||= ticketing_server.broker
     end
 
-    # Minitest calls it.
+    # Minitest's hook that runs after each test.
     # @api private
     def after_teardown
       close_ticketing_server

@@ -1,24 +1,24 @@
 # frozen_string_literal: true
 
 module Ticketing
-  # Gets the events of a broker. Subclass it, define the methods for the events that you want, and give an
-  # instance to the broker. They are called in a thread of the broker, one after the other, so they must
-  # return soon. Times are in seconds.
+  # Receives a broker's events, for example to record metrics. Subclass it, override the methods that you
+  # need, and pass an instance to the broker as `listener:`. The methods are called one at a time in a
+  # background thread, so keep them short.
   class Listener
-    # A connection is usable.
+    # Called when a connection to `address` ("host:port") is ready for requests.
     def connected(address); end
 
-    # A connection has ended, or an attempt to connect has failed.
+    # Called when a connection ends or an attempt to connect fails. `reason` is a message for your log.
     def disconnected(address, reason); end
 
-    # A call returned a ticket. seconds is the time since the call began.
+    # Called when an acquire succeeds. `seconds` is how long the acquire took.
     def acquired(keys, seconds); end
 
-    # A call failed or was interrupted. seconds is the time since the call began.
+    # Called when an acquire fails or is interrupted. `seconds` is how long the acquire took.
     def acquire_failed(keys, error, seconds); end
 
-    # A release has ended, in the background too. The outcome is :released, :not_held or an Error. seconds is
-    # the time since the lock was granted.
+    # Called when a release succeeds or fails, even if no caller is waiting for it. `outcome` is :released,
+    # :not_held or an {Error}, and `seconds` is the time since the lock was granted.
     def released(keys, outcome, seconds); end
   end
 end

@@ -3,15 +3,15 @@
 require "socket"
 
 module Ticketing
-  # Tries the addresses of a connection in their order, until one connects. A slow one does not hold up the
-  # next. It does not block. Only the backend's thread uses it.
+  # Tries a host's IP addresses in order, without blocking, until one connects. Attempts overlap, so a slow
+  # address doesn't hold up the next. Only the backend's thread uses this class.
   # @api private
   class Dialer
-    # Seconds until an idle connection is checked, seconds between checks, and how many may fail.
+    # TCP keepalive: idle seconds before the first probe, seconds between probes, and how many may fail.
     KEEPALIVE = { TCP_KEEPIDLE: 20, TCP_KEEPINTVL: 5, TCP_KEEPCNT: 3 }
                 .select { |option, _| Socket.const_defined?(option) }.freeze
 
-    # A socket that connects until a deadline. IO.select reports it.
+    # A socket that is still connecting, with its deadline. It can be passed to IO.select.
     class Attempt
       attr_reader :to_io, :deadline
 
@@ -29,8 +29,8 @@ module Ticketing
     attr_reader :attempts
     attr_accessor :timer
 
-    # The block gets the first socket that connects, and the time. Otherwise the connection gets the
-    # last failure.
+    # The block is called with the first socket that connects, and the current time. If every address fails,
+    # the last failure is reported to `connection`.
     def initialize(connection, timers, timing, &connected)
       @timers = timers
       @timing = timing
@@ -50,7 +50,8 @@ module Ticketing
       wait(now)
     end
 
-    # Handles a socket that has connected or failed. Another one may have won in the same round.
+    # Handles a socket that has connected or failed. Does nothing if the attempt is already closed, as when
+    # the same IO.select reported another socket that connected.
     def settle(attempt, now)
       socket = @attempts.delete(attempt)&.to_io or return
       code = socket.getsockopt(:SOCKET, :ERROR).int
@@ -63,7 +64,7 @@ module Ticketing
       end
     end
 
-    # Ends the attempts whose time is over, and starts the next one if it is due.
+    # Closes the attempts that have timed out, and tries the next address if it is due.
     def expired(now)
       while @attempts.any? && @attempts.first.deadline <= now
         Transport.finish(@attempts.shift.to_io, :close)

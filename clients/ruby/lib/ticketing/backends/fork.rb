@@ -1,14 +1,14 @@
 # frozen_string_literal: true
 
 module Ticketing
-  # Closes the copies of the connections that a forked child gets. Otherwise the server would not see the end
-  # of the parent while the child lives.
+  # Closes the sockets that a forked child inherits. Otherwise they would keep the parent's connections open,
+  # and the server wouldn't notice if the parent died.
   # @api private
   module Fork
-    # The keys are the sockets of all connections, and the inputs of test servers.
+    # A weak set of what the child must close: the brokers' sockets, and the stdin pipes of test servers.
     SOCKETS = ObjectSpace::WeakMap.new
 
-    # Sends nothing, not even under TLS.
+    # Closes the inherited descriptors without a TCP or TLS shutdown, which would disconnect the parent too.
     def self.close_copies
       SOCKETS.each_key { |socket| Transport.finish(socket, :close) }
     end
@@ -20,7 +20,7 @@ module Ticketing
       thread
     end
 
-    # Ruby calls it for every fork but that of Process.daemon.
+    # Ruby calls this hook for every fork except Process.daemon.
     def _fork
       ForkGuard.forking { super }.tap { |pid| Fork.close_copies if pid.zero? }
     end
@@ -32,16 +32,16 @@ module Ticketing
     Process.singleton_class.prepend(self) if Process.respond_to?(:_fork) # Since Ruby 3.1.
   end
 
-  # The backend of a broker in the present process. A forked child inherits the parent's backend without its
-  # threads, and leaves it alone: the child's first call starts a new one. Tickets stay with the backend that
-  # granted them, so the child cannot release or renew the parent's locks.
+  # Gives a broker a separate backend in each process. A forked child inherits the parent's backend but not
+  # its threads, so the child's first call starts a new backend. Tickets keep their original backend, so the
+  # child cannot release or renew the parent's locks.
   # @api private
   class BackendPerProcess
-    # The block starts a backend.
+    # The block must create and return a new backend.
     def initialize(&start)
       @start = start
       @backend = start.call
-      @lock = Thread::Mutex.new # A fork unlocks it.
+      @lock = Thread::Mutex.new # Ruby unlocks other threads' mutexes in a forked child.
       @closed = false
     end
 
@@ -58,7 +58,8 @@ module Ticketing
 
     private
 
-    # A thread does it, because a signal handler cannot take a mutex, and an interrupt must not divide it.
+    # Starts this process's own backend. The work runs in a helper thread, because a signal handler cannot
+    # lock a mutex, and because interrupting the caller must not leave the work half done.
     def replace_inherited
       raise ClosedError if @closed || !Thread.main.alive?
 

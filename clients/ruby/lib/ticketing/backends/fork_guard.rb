@@ -1,23 +1,23 @@
 # frozen_string_literal: true
 
 module Ticketing
-  # Keeps forks and look-ups of names apart. getaddrinfo runs outside the interpreter's lock and has locks of
-  # its own. If a fork copied such a lock while it is held, every look-up in the child would hang.
+  # Delays a fork while a DNS lookup is running, and vice versa. getaddrinfo runs outside the interpreter lock
+  # and takes its own locks. If a fork copied one while it was held, lookups in the child would hang.
   #
-  # A signal handler may fork, and cannot take a mutex. So each side first announces itself, and then looks
-  # for the other.
+  # A mutex won't do, because a signal handler may fork but cannot lock one. Instead, each fork or lookup
+  # first registers itself, and then checks whether the other kind is registered.
   # @api private
   module ForkGuard
     PAUSE_SECONDS = 0.001
     private_constant :PAUSE_SECONDS
 
-    # The values are process ids, because a child inherits entries that no thread of its own will remove.
+    # The forks in progress. Each value is a process id, so that a child can ignore entries that it inherited.
     @forks = {}.compare_by_identity
-    # The values are the process id, and the time until which forks wait.
+    # The lookups in progress, by thread: the process id, and the time at which forks stop waiting.
     @look_ups = {}.compare_by_identity
 
     class << self
-      # Runs a look-up as soon as no fork is under way.
+      # Waits until no fork is in progress, and then runs the block, which does the lookup.
       # @return [Object] the block's value
       def look_up
         loop do
@@ -32,7 +32,8 @@ module Ticketing
         @look_ups.delete(Thread.current)
       end
 
-      # Runs a fork as soon as each look-up has ended or has had its time.
+      # Waits until each lookup has finished or exceeded FORK_WAIT_SECONDS_MAX, and then runs the block, which
+      # forks.
       # @return [Object] the block's value
       def forking
         entry = Object.new

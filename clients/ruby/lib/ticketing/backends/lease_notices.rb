@@ -45,14 +45,15 @@ module Ticketing
         end
       end
     rescue ThreadError
-      nil # The program ends, so no thread can start.
+      nil # Threads can't start while the program is exiting.
     end
 
     def threads = [*@checker, *@spares]
 
     private
 
-    # Doubles the threads unless they have averaged more than one notice each since the last check.
+    # Adds threads, up to twice as many, if the queue is moving too slowly. Since the last check, the threads
+    # should have taken one notice each plus one more, or all that were waiting if there were fewer.
     def check
       @spares = @spares.select(&:alive?)
       add_spares if @waiting.dup.any? { |notice| notice.equal?(@expected) }

@@ -1,11 +1,11 @@
 # frozen_string_literal: true
 
 module Ticketing
-  # Releases the remaining locks of a program that ends without closing its broker, and closes the broker. The
-  # program's other threads may use their locks until they have ended.
+  # Releases the remaining locks and closes the broker when a program exits without closing it. It first waits
+  # for the program's other threads to end, because they may still be using their locks.
   # @api private
   class ReleaseAtExit
-    # Seconds between two looks at the threads.
+    # Seconds between checks of whether the program's threads have ended.
     PAUSE = 0.01
     private_constant :PAUSE
 
@@ -17,7 +17,7 @@ module Ticketing
       @timer = nil
     end
 
-    # Starts in the backend's thread.
+    # The entry point, which the backend's thread calls after this object is posted.
     def call(_engine, now)
       expired(now)
     end
@@ -26,7 +26,7 @@ module Ticketing
       return @timers.set(self, now + PAUSE) unless Thread.list.all?(ThreadBackend::Loop)
 
       ObjectSpace.each_object(Ticket).select { |ticket| ticket.backend.equal?(@backend) }.each(&:abandon)
-      @backend.post(->(engine, later) { engine.close(later) }) # After the releases.
+      @backend.post(->(engine, later) { engine.close(later) }) # Posted, so that the releases start first.
     end
   end
 end

@@ -9,7 +9,7 @@ module Ticketing
     VARIABLE = "TICKETING_CLIENT_NAME"
 
     class << self
-      # Takes the name from the option, or else from the variable, or else uses the default.
+      # Takes the name from the client_name option, then from TICKETING_CLIENT_NAME, then from the default.
       # @param option [String, nil]
       # @return [Proc] returns the bytes for a new connection, or nil if the name is off. It is a Proc because
       #   the default has the process id, which changes in a fork
@@ -22,7 +22,8 @@ module Ticketing
       end
 
       # @param environment [ENV, Hash{String => String}]
-      # @return [String, nil] the variable, checked but not cleaned, so that it can be passed as the option
+      # @return [String, nil] the validated value of TICKETING_CLIENT_NAME. Quotes and blanks are left in,
+      #   because `choose` removes them and must do so only once
       def variable(environment)
         environment[VARIABLE]&.b&.tap { |bytes| check(bytes, VARIABLE) }
       end
@@ -56,8 +57,8 @@ module Ticketing
         -> { cut("#{host}/#{Process.pid}/#{program}", Limits::CLIENT_NAME_SIZE_BYTES_MAX).b }
       end
 
-      # `bundle exec` puts the script that it loads into $PROGRAM_NAME. Other programs put a title there,
-      # which may have their arguments, so it counts only if it names a file.
+      # Prefers $PROGRAM_NAME, which `bundle exec` sets to the script that it loads. Other programs set it to
+      # a process title that may contain their arguments, so it is used only if it names a file.
       # @return [String] the script, or the interpreter if there is none
       def program_path
         path = $PROGRAM_NAME
@@ -65,13 +66,13 @@ module Ticketing
         %w[-e -].include?(path) ? RUBY_ENGINE : path.to_s
       end
 
-      # @return [String, nil] the script that `bundle exec` has loaded. Process.argv0 names Bundler then
+      # @return [String, nil] the script that `bundle exec` loaded, in which case Process.argv0 is Bundler
       def bundled_script
         paths = Thread.main.backtrace_locations.to_a.filter_map(&:path)
         paths.each_cons(2).find { |_, loader| loader.end_with?("/bundler/cli/exec.rb") }&.first
       end
 
-      # @return [String] the block's value as valid UTF-8, or "-" if the system has none
+      # @return [String] the block's value as valid UTF-8, or "-" if it is empty or a system call fails
       def part
         text = yield.dup.force_encoding(Encoding::UTF_8).scrub("?")
         text.empty? ? "-" : text
@@ -79,7 +80,7 @@ module Ticketing
         "-"
       end
 
-      # @return [String] the text, cut between two characters
+      # @return [String] the text, truncated to at most size_bytes without splitting a character
       def cut(text, size_bytes)
         text.byteslice(0, size_bytes).scrub("")
       end

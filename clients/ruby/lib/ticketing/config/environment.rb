@@ -1,23 +1,24 @@
 # frozen_string_literal: true
 
 module Ticketing
-  # Reads the variables of the command line. No message quotes a value.
+  # Reads the environment variables that configure a connection. Error messages don't quote their values,
+  # which may contain a token.
   # @api private
   module Environment
     URL = "TICKETING_URL"
-    # The other variables, by the value of a Target that each one gives.
+    # The variables other than TICKETING_URL, keyed by the Target setting that each one provides.
     NAMES = {
       addresses: "TICKETING_ADDRESSES", fingerprint: "TICKETING_FINGERPRINT", token: "TICKETING_TOKEN",
       token_file: "TICKETING_TOKEN_FILE", tls: "TICKETING_TLS", ca: "TICKETING_TLS_CA",
       server_name: "TICKETING_TLS_SERVER_NAME"
     }.freeze
-    # These keep their white space and quotes.
+    # The settings whose values keep their surrounding white space and quotes.
     VERBATIM = %i[token token_file ca].freeze
     DEFAULTS = { addresses: [Address.new("127.0.0.1", Limits::PORT_DEFAULT)], tls: "off" }.freeze
     private_constant :VERBATIM, :DEFAULTS
 
     class << self
-      # @return [Target] what the URL and the other variables say together
+      # @return [Target] the combined settings of TICKETING_URL and the other variables
       def read(environment)
         url = environment[URL]&.then { |text| url(text) }
         given = NAMES.to_h { |key, name| [key, environment[name]&.then { |text| value(key, text) }] }.compact
@@ -50,7 +51,7 @@ module Ticketing
           when :fingerprint then Url.fingerprint(text)
           when :token then Settings.check_token(text)
           when :tls then mode(text)
-          else Text.utf8(text) || text # As a URL's, whatever the locale.
+          else Text.utf8(text) || text # UTF-8 in any locale, to be comparable with a value from the URL.
           end
         end
       end

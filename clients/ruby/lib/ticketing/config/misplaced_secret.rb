@@ -8,10 +8,10 @@ module Ticketing
     PEM_MARKS = Regexp.union("-----BEGIN", "LS0tLS1CRUdJT", "0tLS0tQkVHSU", "tLS0tLUJFR0lO")
     # A line with a token as `cluster new` and `openssl rand -hex 32` generate it.
     TOKEN_LINE = /\A[[:space:]"'\uFEFF]*\h{64}[[:space:]"'\uFEFF]*\z/
-    # What an error shows instead of such a path.
+    # What an error message shows in place of a path that looks like a secret.
     HIDDEN = "(hidden: looks like PEM text or a token, but a path is expected)"
 
-    # Ask before opening the file, because the system's error would quote the path too.
+    # Call this before opening the file, because the system's error message would reveal the path.
     # @return [Boolean] whether the path doesn't exist and looks like the content of a key or token file
     def self.match?(path)
       text = path.dup.force_encoding(Encoding::UTF_8).scrub

@@ -23,12 +23,12 @@ module Ticketing
     end
   end
 
-  # The times of an acquire: wait and lease in whole seconds, budget in seconds. long_wait is true if the
-  # wait is a wait_max, for which the call asks in rounds.
+  # The validated durations of an acquire, in seconds. All but budget are whole numbers. long_wait is true if
+  # wait came from a positive wait_max, which may take several successive requests.
   # @api private
   Terms = Struct.new(:wait, :lease, :budget, :hold_max, :long_wait)
 
-  # Valid settings of a broker, and checks for the arguments of calls.
+  # A broker's validated settings. The class methods validate the arguments of calls.
   # @api private
   class Settings
     # Control characters and bidi controls that String#inspect can leave as they are.
@@ -52,12 +52,12 @@ module Ticketing
       freeze
     end
 
-    # @return [String, nil] the bytes of the name in the present process, or nil if the name is off
+    # @return [String, nil] the bytes of the client name for the current process, or nil if the name is "off"
     def client_name
       @client_name.call
     end
 
-    # The number of slots, 0 in single mode.
+    # The number of nodes in the cluster, or 0 for a single server.
     def voters
       domain.fingerprint ? addresses.size : 0
     end
@@ -73,7 +73,7 @@ module Ticketing
     end
 
     class << self
-      # @return [Terms] with the wait rounded up
+      # @return [Terms] the validated durations, with the wait rounded up to whole seconds
       def check_terms(wait, lease, budget, hold_max = nil, wait_max = nil)
         wait = 0 if wait.nil? && wait_max
         unless real?(wait) && real?(lease) && real?(budget)
@@ -96,7 +96,7 @@ module Ticketing
         raise InvalidInputError, "timeout #{seconds.inspect}: give a number of seconds"
       end
 
-      # @return [String] the bytes of a token without a final line end, or none
+      # @return [String] the client token's bytes without a trailing newline, or an empty String for nil
       def check_token(token)
         return "".b.freeze if token.nil?
 
@@ -136,12 +136,12 @@ module Ticketing
               "a key set of #{set.size}: give 1 to #{Limits::SET_KEY_COUNT_MAX} distinct keys"
       end
 
-      # Returns checked keys as the program knows them.
+      # Converts validated binary keys back to UTF-8 Strings for the program.
       def texts(keys)
         keys.map { |key| key.dup.force_encoding(Encoding::UTF_8) }
       end
 
-      # Returns checked keys for a message.
+      # Formats validated keys for a message, as in ["a", "b"].
       def shown(keys)
         "[#{texts(keys).map { |key| quoted(key) }.join(", ")}]"
       end
@@ -207,7 +207,7 @@ module Ticketing
 
     private
 
-    # Other messages would quote a URL with its token.
+    # Rejects URLs early, because the other address errors would quote the URL and so reveal its token.
     def refuse_urls(addresses)
       return unless addresses.any? { |address| address.to_s.b.match?(%r{://|@}) }
 
@@ -232,7 +232,7 @@ module Ticketing
                                "digits, as the server prints it"
     end
 
-    # Call it after @tls is set.
+    # Must be called after @tls is set.
     def check_server_name(name)
       return name if name.nil? || @tls
 
@@ -261,7 +261,7 @@ module Ticketing
       Address.new(host, port)
     end
 
-    # Returns the host and the port, or nil.
+    # Splits an address into its host and port, or returns nil if it is malformed.
     def split(text)
       match = %r{\A(?:\[(?<ip6>[\h:.]+)\]|(?<host>[^\s:\[\],/]+))(?::(?<port>\d{1,5}))?\z}.match(text)
       return if match.nil? || (match[:ip6] && !Address.new(match[:ip6]).ip&.ipv6?)
@@ -280,7 +280,7 @@ module Ticketing
 
     def verifying(**trust)
       context = OpenSSL::SSL::SSLContext.new
-      # Transport#secure verifies the name after the handshake, because OpenSSL does not check
+      # Transport#secure verifies the name after the handshake, because verify_hostname doesn't cover IP
       # addresses.
       context.set_params(verify_mode: OpenSSL::SSL::VERIFY_PEER, verify_hostname: false, **trust)
       context

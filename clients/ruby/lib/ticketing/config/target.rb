@@ -3,13 +3,13 @@
 require "openssl"
 
 module Ticketing
-  # What a URL or the environment says of the servers, before any file is read. BEHAVIOUR.md, "URL and
-  # environment".
+  # The connection settings from a URL or the environment, before any token or CA file is read. See
+  # BEHAVIOUR.md, "URL and environment".
   # @api private
   class Target
-    # @return [Hash] those that are set of :addresses, :tls ("off", "system", "ca" or "insecure"),
-    #   :fingerprint, :token, :token_file, :ca, :server_name, and :context, which replaces the system's
-    #   authorities
+    # @return [Hash] the settings that are present. The possible keys are :addresses, :tls ("off", "system",
+    #   "ca" or "insecure"), :fingerprint, :token, :token_file, :ca, :server_name and :context (the program's
+    #   own SSLContext)
     attr_reader :values
 
     def initialize(**values)
@@ -20,7 +20,7 @@ module Ticketing
 
     def addresses = self[:addresses].map(&:to_s)
 
-    # Adds the arguments that a program gives beside a URL.
+    # Returns a copy that includes the `token:` and `tls:` arguments of from_url, unless they conflict.
     def beside(token, context)
       token &&= Settings.check_token(token)
       if token && (self[:token_file] || values.fetch(:token, token) != token)
@@ -30,7 +30,8 @@ module Ticketing
       Target.new(**values, token: token || self[:token], context: context)
     end
 
-    # Checks that the parts fit together. The broker's own messages would quote them.
+    # Checks that the settings are consistent. Settings checks this too, but its messages can quote an
+    # address, which might be a misplaced token.
     def check
       if addresses.size > 1 && !self[:fingerprint]
         refuse("a cluster needs its fingerprint: add ?fingerprint=HEX to the URL, or set " \
@@ -44,16 +45,16 @@ module Ticketing
       self
     end
 
-    # Reads the token file.
-    # @return [Hash] the keywords of Broker.new
+    # Validates the settings, and reads the token file if there is one.
+    # @return [Hash] the keyword arguments for Broker.new
     def settings
       check
       token = self[:token_file] ? TokenFile.read(self[:token_file]) : self[:token]
-      # The broker removes a final line end, and this token has lost its own already.
+      # Broker.new strips one trailing newline. This token is already stripped, so add one for it to remove.
       { token: token && "#{token}\r\n", tls: trust, **values.slice(:fingerprint, :server_name) }
     end
 
-    # A token can stand in the wrong place, so it shows no value.
+    # Hides all values, because any of them could be a misplaced token.
     def inspect = "#<#{self.class}>"
 
     private

@@ -1,17 +1,17 @@
 # frozen_string_literal: true
 
 module Ticketing
-  # Parses a URL. No message quotes it, because a token can stand in the wrong place.
+  # Parses a connection URL. Error messages don't quote the URL, because any part could be a misplaced token.
   # @api private
   module Url
     PARAMETERS = %w[fingerprint token_file ca server_name].freeze
-    # In bytes of UTF-8: a number sign, a space, and the control characters C0, DEL and C1.
+    # Matches the UTF-8 bytes of what a URL must escape: #, space, and the control characters C0, DEL and C1.
     FORBIDDEN = /[#\x00-\x20\x7f]|\xc2[\x80-\x9f]/n
     PORTS = (1..65_535)
     private_constant :PARAMETERS, :FORBIDDEN, :PORTS
 
     class << self
-      # @param source [String] what messages begin with
+      # @param source [String] where the URL came from, used as the prefix of error messages
       # @return [Target]
       def parse(url, source = "URL")
         refuse("the URL is a #{url.class}: give a String") unless url.is_a?(String)
@@ -20,7 +20,7 @@ module Ticketing
         naming(source, Text.pasting_hint(text)) { target(text) }
       end
 
-      # Refuses a URL or a variable that is not worth parsing.
+      # Rejects a URL or environment variable that is too long to be valid.
       def check_size(text, source)
         return if text.bytesize <= Limits::SETTING_SIZE_BYTES_MAX
 
@@ -28,14 +28,14 @@ module Ticketing
                "check where its value comes from")
       end
 
-      # Begins the messages of the block's errors with the name, and ends them with the hint.
+      # Runs the block. If it raises InvalidInputError, adds `name` before the message and `hint` after it.
       def naming(name, hint = nil)
         yield
       rescue InvalidInputError => e
         raise InvalidInputError, "#{name}: #{e.message}#{hint}", cause: nil
       end
 
-      # @return [Array<Address>] of a server or a cluster
+      # @return [Array<Address>] the 1, 3 or 5 addresses in a comma-separated list
       def hosts(list)
         Settings.refuse_semicolons(list)
         addresses = (list.empty? ? [""] : list.split(",", -1)).map { |text| address(Text.trimmed(text)) }
@@ -44,7 +44,7 @@ module Ticketing
         refuse("it has #{addresses.size} hosts; give 1 for a single server, or 3 or 5 for a cluster")
       end
 
-      # @return [String] in lower case
+      # @return [String] the validated fingerprint, in lower-case hexadecimal
       def fingerprint(text)
         digits = 2 * Limits::FINGERPRINT_SIZE_BYTES
         return Text.utf8(text.downcase) if text.match?(/\A\h{#{digits}}\z/o)
@@ -81,7 +81,7 @@ module Ticketing
         authority ? "ca" : "system"
       end
 
-      # Returns whether it has TLS, the token with the hosts, and the parameters.
+      # Splits a URL into three values: whether it uses TLS, the `TOKEN@HOSTS` part, and the query string.
       def split(url)
         scheme = %r{\Aticketing(s)?://}i.match(url)
         refuse("it must begin with ticketing://, or with ticketings:// for TLS") unless scheme

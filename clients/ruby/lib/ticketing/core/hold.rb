@@ -1,23 +1,24 @@
 # frozen_string_literal: true
 
 module Ticketing
-  # A grant that lasts until its bound, as long as the server confirms renewals of its lease in time. No I/O.
+  # A long hold: a Grant whose lease is renewed until hold_max is reached. It ends earlier if the server
+  # doesn't confirm a renewal in time.
   # @api private
   class Hold < Grant
     # When the next renewal is due.
     attr_accessor :timer
 
-    # Takes a grant that has just come. No caller sees its lease before the first renewal is confirmed.
+    # Called when the grant arrives. The program gets no ticket until the first renewal is confirmed.
     def initialize(context, keys, token, terms, now)
-      @began = Lease::Start.new(now, context.clocks.wall - now) # Of the latest renewal.
+      @began = Lease::Start.new(now, context.clocks.wall - now) # When the latest renewal began.
       super(context, keys, token, Lease.new(@began, terms.lease, context.clocks), now)
       @bound = Lease.new(@began, terms.hold_max, context.clocks)
       @lease_seconds = terms.lease
       @timer = @renewal = @ended_at = nil
     end
 
-    # When the hold ends. Once any thread has seen that pass, it moves no more. A signal handler cannot take
-    # a mutex, so the end is latched instead.
+    # When the current lease ends or hold_max is reached, whichever is first. Once a thread has seen this
+    # deadline pass, @ended_at fixes it. There is no mutex, because a signal handler cannot lock one.
     def valid_before
       now = @context.clocks.monotonic
       ends_at = [super, @bound.valid_before].min
@@ -36,7 +37,7 @@ module Ticketing
       @context.timers.set(self, @began.sent_at + @lease_seconds.fdiv(Limits::RENEWALS_PER_LEASE))
     end
 
-    # Begins the planned renewal, unless the lease reaches the bound already.
+    # Starts the scheduled renewal, unless the current lease already lasts until hold_max.
     def expired(now)
       return stop if @lease.valid_before >= @bound.valid_before
 
@@ -45,7 +46,7 @@ module Ticketing
       @renewal.begin(valid_before, now)
     end
 
-    # Handles the end of a later renewal.
+    # Handles the outcome of each renewal after the first.
     def renewed(outcome, now)
       if valid_before > now && outcome == true
         @lease = Lease.new(@began, @lease_seconds, @context.clocks)
@@ -62,7 +63,7 @@ module Ticketing
       super
     end
 
-    # Renews the lease no more.
+    # Stops renewing the lease.
     def stop
       @renewal&.stop
       @renewal = nil

@@ -1,12 +1,12 @@
 # frozen_string_literal: true
 
 module Ticketing
-  # What an acquire with wait_max needs to outlast an outage, without trying a refused token for days. It ends
-  # the call with `give_up(error, now)`. No I/O.
+  # Keeps an acquire with wait_max waiting through outages, and warns about them. If the server refuses the
+  # client token, it fails the call with `give_up(error, now)` rather than retrying for days.
   # @api private
   class LongWait
     attr_accessor :timer
-    # The end of the time for an answer or a confirmed withdrawal.
+    # The deadline for a reply or a confirmed withdrawal: the end of the wait plus a grace period.
     attr_reader :answer_due_at
 
     def initialize(context, call, key, deadline)
@@ -14,25 +14,25 @@ module Ticketing
       @call = call
       @key = key
       @deadline = deadline
-      @taken_until = call.began_at # Or when the last request ended that a server had taken.
+      @taken_until = call.began_at # When a server last had the request queued. Outages count from here.
       @was_busy = false
       @answer_due_at = deadline + context.timing.answer_grace
       @timer = @withdrawal = nil
     end
 
-    # Checks the token at intervals, because the call needs a connection.
+    # Starts periodic checks for a refused client token or an outage, while the call can't send its request.
     def watch(now)
       @context.timers.set(self, [now + @context.timing.token_check, @answer_due_at].min) unless @timer
     end
 
-    # Notes an answer after which the call goes on.
+    # Records a reply after which the call keeps waiting.
     def answered(request, reply, now)
       @was_busy = reply.op == Wire::BUSY
       @taken_until = now if reply.op == Wire::TIMED_OUT
       request_ended(request, now)
     end
 
-    # Withdraws a lost request for as long as the call waits.
+    # Withdraws a lost request, retrying for as long as the call is waiting.
     def withdraw(request, now)
       request_ended(request, now)
       @withdrawal = Withdrawal.new(@context, request, @call)
@@ -40,7 +40,8 @@ module Ticketing
       watch(now)
     end
 
-    # Ends the checks. A withdrawal that still runs soon moves to the background.
+    # Stops the periodic checks. An unfinished withdrawal gets a deadline, after which it is retried in the
+    # background.
     def stop(now)
       @context.timers.cancel(self)
       @withdrawal&.limit([now + @context.timing.release_window, @answer_due_at].min, now)
@@ -58,7 +59,7 @@ module Ticketing
 
     private
 
-    # A server does not confirm that it has queued a request, so it counts as taken unless it ends soon.
+    # Servers don't confirm that they have queued a request, so assume it if the request lasted long enough.
     def request_ended(request, now)
       @taken_until = now if now - request.sent_at >= @context.timing.taken
       check_outage(now)

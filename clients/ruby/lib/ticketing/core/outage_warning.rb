@@ -1,8 +1,8 @@
 # frozen_string_literal: true
 
 module Ticketing
-  # Warns of long waits that no server takes, which would otherwise look like healthy standbys. All calls of a
-  # broker share it, and with it the pause between two warnings. No I/O.
+  # Warns when no server has queued a long wait for a while, because the caller would otherwise look like a
+  # healthy standby. All calls of a broker share one instance, which limits how often the broker warns.
   # @api private
   class OutageWarning
     def initialize(router, callbacks, timing)
@@ -12,7 +12,7 @@ module Ticketing
       @quiet_until = -Float::INFINITY
     end
 
-    # Warns if it is time to. No server has taken the call for that many seconds.
+    # Warns if the outage, which has lasted `seconds`, is long enough and there was no recent warning.
     def check(key, seconds, now, was_busy:)
       return if seconds < @timing.outage || now < @quiet_until
 

@@ -1,7 +1,7 @@
 # frozen_string_literal: true
 
 module Ticketing
-  # The I/O that connections ask of the backend.
+  # A queue of the I/O operations that connections need the backend to perform.
   # @api private
   class Outbox
     def initialize
@@ -14,7 +14,7 @@ module Ticketing
       @actions << [action, connection]
     end
 
-    # Says that the connection has output.
+    # Records that the connection has output to write.
     def write(connection)
       @writable[connection] = true
     end

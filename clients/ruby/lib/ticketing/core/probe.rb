@@ -1,9 +1,9 @@
 # frozen_string_literal: true
 
 module Ticketing
-  # While an acquire waits on a connection and no other answer tells that its lock is not granted yet, the
-  # client asks the server. Its question is a withdrawal of itself, which changes nothing. If the server is
-  # silent then, the connection is closed. No I/O.
+  # Probes the server while an acquire is waiting and no other replies arrive. Each reply shows that the lock
+  # hadn't been granted when the probe was sent, so the lease can be counted from then. A missing reply
+  # reveals a dead connection. A probe is a withdrawal of its own request id, which changes nothing.
   # @api private
   class Prober
     attr_accessor :timer
@@ -14,16 +14,17 @@ module Ticketing
       @connection = connection
       @session = connection.session
       @timer = nil
-      @asked_at = nil # When the unanswered question was asked.
+      @asked_at = nil # When the unanswered probe was submitted, or nil if there is none.
       @is_refused = false
     end
 
-    # Looks after requests that were just sent.
+    # Starts the probe timer, unless it is already running. Called after requests are sent.
     def watch(now)
       @timers.set(self, now + @timing.probe) unless @timer
     end
 
-    # Asks if the known moment for the oldest acquire is too long ago. It stops if no acquire is unanswered.
+    # Probes if the oldest acquire's lease would be counted from too long ago. The timer stops once no acquire
+    # is waiting.
     def expired(now)
       return if @is_refused
 
@@ -37,7 +38,7 @@ module Ticketing
 
     def unanswered? = !@asked_at.nil?
 
-    # Gives a suspected server something to answer, unless a question is unanswered.
+    # Sends a probe for a liveness check, unless an earlier probe is still unanswered.
     def challenge(now)
       submit(now) unless @asked_at
     end
@@ -46,7 +47,8 @@ module Ticketing
       session.release(request, session.last_id + 1, [Wire.withdrawal_key(session.nonce)], now)
     end
 
-    # A node that does not lead now may lead later, and then leases need probes.
+    # Stops the periodic probes if the server doesn't support them. A reply that only says that the node isn't
+    # the leader doesn't count, because the node may lead later.
     def answered(_request, reply, _now)
       @asked_at = nil
       return if reply.op == Wire::INDETERMINATE || Replies.retryable?(reply)
@@ -54,7 +56,7 @@ module Ticketing
       @is_refused = !@session.withdrawal_answered(reply)
     end
 
-    # It is not sent again.
+    # A lost probe isn't retried.
     def lost(_request, _sent, _now); end
 
     private

@@ -1,7 +1,7 @@
 # frozen_string_literal: true
 
 module Ticketing
-  # Waits until a connection is usable. No I/O.
+  # The call behind Broker#ready, which waits until a connection is usable.
   # @api private
   class ReadyCall < Call
     attr_accessor :timer
@@ -19,7 +19,7 @@ module Ticketing
       engine.ready(self, now)
     end
 
-    # Returns the seconds within which the engine ends the call.
+    # Returns the longest time that the engine should take to finish this call, in seconds.
     def limit(_timing)
       [@timeout, 0].max
     end

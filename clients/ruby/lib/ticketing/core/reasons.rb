@@ -3,7 +3,7 @@
 require "openssl"
 
 module Ticketing
-  # Why a connection has no connection.
+  # Messages that explain why a connection failed or isn't ready yet.
   # @api private
   module Reasons
     SERVER_SPEAKS_FIRST = "the server may expect TLS, or a proxy may wait for the client's first byte; " \
@@ -26,7 +26,7 @@ module Ticketing
       OpenSSL::X509::V_ERR_DEPTH_ZERO_SELF_SIGNED_CERT, OpenSSL::X509::V_ERR_SELF_SIGNED_CERT_IN_CHAIN,
       OpenSSL::X509::V_ERR_CERT_SIGNATURE_FAILURE, OpenSSL::X509::V_ERR_UNABLE_TO_VERIFY_LEAF_SIGNATURE
     ].freeze
-    # Not every build of Ruby has a name for this code of OpenSSL.
+    # OpenSSL's X509_V_ERR_HOSTNAME_MISMATCH, for which some builds of Ruby have no constant.
     HOSTNAME_MISMATCH = 62
     private_constant :UNKNOWN_AUTHORITY, :HOSTNAME_MISMATCH
 

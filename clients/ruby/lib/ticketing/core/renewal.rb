@@ -1,13 +1,13 @@
 # frozen_string_literal: true
 
 module Ticketing
-  # Asks the server to begin the lease of a Hold again. It causes no event. Each renewal is an object of its
-  # own, so that a late answer to one cannot confirm the next. No I/O.
+  # Asks the server to renew a Hold's lease. The listener isn't told. Each renewal is a separate object, so
+  # that a late reply to one renewal cannot confirm the next.
   # @api private
   class Renewal
     include RetryLoop::Owner
 
-    # The owner's `renewed` gets the outcome of the RetryLoop, and the time.
+    # When the renewal finishes, it calls `owner.renewed(outcome, now)` with the RetryLoop's outcome.
     def initialize(context, hold, owner)
       @router = context.router
       @hold = hold
@@ -23,13 +23,13 @@ module Ticketing
     def ended(outcome, now) = @owner.renewed(outcome, now)
   end
 
-  # A renewal while the work continues. No refusal ends it, because another node may accept it. No I/O.
+  # A renewal after the first one. It retries even after a refusal, because another node may accept it.
   # @api private
   class LaterRenewal < Renewal
-    # A suspension may have ended the hold.
+    # Whether the hold is still valid. It can end before the retry deadline if the machine was suspended.
     def wanted?(now) = @hold.valid_before > now
 
-    # Takes every refusal for NotActive.
+    # Treats every refusal like NotActive: moves on to another connection, and retries.
     def outcome_of(request, reply, keys)
       outcome = super
       return outcome unless outcome.is_a?(RejectedError)

@@ -1,16 +1,16 @@
 # frozen_string_literal: true
 
 module Ticketing
-  # An attempt of a call on one connection. Its state is :queued, :sent (the server may have received it)
-  # or :done. A lost acquire that was sent is retried only after it was withdrawn.
+  # One attempt of a call, on one connection. Its state is :queued, :sent (the server may have received it) or
+  # :done. An acquire that is lost in the :sent state must be withdrawn before it is retried.
   # @api private
   class Request
     attr_reader :connection, :state, :sent_at
-    # How far the wall clock was ahead of sent_at.
+    # How far the wall clock was ahead of the monotonic clock when the request was sent, in seconds.
     attr_reader :lead
-    # The Session that carries it and its request id. nil until it is sent.
+    # The Session on which the request was sent, and the request's id. Both are nil until it is sent.
     attr_reader :session, :id
-    # Gets the answer, or the news that the request is lost.
+    # The object that is told when the request is answered or lost.
     attr_writer :call
     # The wait of an acquire in seconds.
     attr_accessor :wait
@@ -21,7 +21,7 @@ module Ticketing
       @call = call
       @connection = connection
       @state = :queued
-      @sent_at = 0.0 # Just before it was written to the socket.
+      @sent_at = 0.0 # Set just before the request is written to the socket.
       @wait = @op = @offset = 0
       @session = @id = @lead = nil
     end
@@ -83,7 +83,7 @@ module Ticketing
     end
   end
 
-  # The meaning of replies for calls.
+  # Predicates that classify the server's replies.
   # @api private
   module Replies
     module_function
@@ -92,12 +92,12 @@ module Ticketing
       reply.op == Wire::ACQUIRE || reply.op == Wire::ACQUIRE_SET
     end
 
-    # Whether the node refused because it is not the leader.
+    # Whether the server refused with NoLeader or NotActive, meaning that it can't serve requests right now.
     def not_leader?(reply)
       reply.op == Wire::REFUSED && (reply.value == Wire::NO_LEADER || reply.value == Wire::NOT_ACTIVE)
     end
 
-    # Whether the server did nothing and another one may be the leader.
+    # Whether the request had no effect and can be retried, possibly on another node.
     def retryable?(reply)
       reply.op == Wire::MOVED || not_leader?(reply)
     end

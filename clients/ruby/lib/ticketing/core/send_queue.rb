@@ -1,7 +1,8 @@
 # frozen_string_literal: true
 
 module Ticketing
-  # The requests that wait for the socket of a connection, and those of its last write. No I/O.
+  # The requests that are waiting to be written to a connection. It also remembers the last batch, in case the
+  # socket fails partway through writing it.
   # @api private
   class SendQueue
     def initialize
@@ -34,7 +35,8 @@ module Ticketing
       batch
     end
 
-    # The socket has not accepted the last bytes, so the server did not receive the requests that begin there.
+    # Marks the requests that begin in the batch's last `byte_count` bytes as unsent, because the socket
+    # didn't accept those bytes.
     def unsend(byte_count)
       taken = @batch_size - byte_count
       @batch.each { |request| request.unsend if request.offset >= taken }

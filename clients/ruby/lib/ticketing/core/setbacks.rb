@@ -1,7 +1,7 @@
 # frozen_string_literal: true
 
 module Ticketing
-  # What has kept an acquire from its lock so far. It decides the error if the wait ends between two attempts.
+  # Remembers why an acquire's last attempt failed, to choose the error if the wait ends between attempts.
   # @api private
   class Setbacks
     def initialize
@@ -10,7 +10,7 @@ module Ticketing
       @went_silent = nil # The address of the last attempt, if its connection was closed as silent.
     end
 
-    # Records an answer after which the call tries again. Earlier ones no longer count.
+    # Records a reply that causes a retry, replacing any earlier reason.
     def answered(reply)
       @named_leader = @went_silent = nil
       @named_leader = reply.op == Wire::MOVED ? reply.value : Wire::NO_SLOT if Replies.retryable?(reply)

@@ -8,7 +8,7 @@ module Ticketing
     # A deadline. The owner is nil if it was cancelled.
     Entry = Struct.new(:at, :owner)
 
-    # With fewer cancelled deadlines, the list is not cleaned.
+    # Cancelled entries are removed in bulk only when there are more than this many.
     COMPACT_COUNT_MIN = 64
 
     def initialize
@@ -49,7 +49,7 @@ module Ticketing
       end
     end
 
-    # Returns all that have a deadline.
+    # Returns every owner that has a deadline.
     def owners
       @entries.filter_map(&:owner)
     end

@@ -1,13 +1,13 @@
 # frozen_string_literal: true
 
 module Ticketing
-  # Withdraws an acquire that was lost with its connection. It is sent over other connections, like a
-  # release. No I/O.
+  # Withdraws an acquire whose connection was lost. The withdrawal is retried over other connections, like a
+  # release.
   # @api private
   class Withdrawal
     include RetryLoop::Owner
 
-    # Takes the acquire's Request. If an AcquireCall still waits, it gets the result.
+    # `acquire` is the lost Request. `call` is the AcquireCall to tell the result, if one is still waiting.
     def initialize(context, acquire, call = nil)
       @pending = context.pending
       @call = call
@@ -97,7 +97,7 @@ module Ticketing
       Withdrawal.new(@context, request).begin(now + @context.timing.release_window, now) if sent
     end
 
-    # A broker that closes has nothing more to do, because the withdrawal has begun.
+    # Nothing to do when the broker closes, because the withdrawal has already started.
     def close(_now); end
   end
 end

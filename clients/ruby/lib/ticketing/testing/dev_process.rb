@@ -8,23 +8,24 @@ module Ticketing
   class DevProcess
     START_SECONDS_MAX = 30
     STOP_SECONDS_MAX = 5
-    # Of the first line, and of the end of the standard error that is kept.
+    # The most that is kept of the first line of standard output, and of the tail of standard error.
     TEXT_SIZE_BYTES_MAX = 16 << 10
 
     # @raise [SystemCallError] the program cannot be run
     def initialize(program, arguments)
       @input, output, errors, @waiter = Open3.popen3([program, program], *arguments)
-      Fork::SOCKETS[@input] = true # A copy would keep the server running after this process was killed.
+      Fork::SOCKETS[@input] = true # Otherwise a fork's copy of the pipe would keep the server running.
       @log = "".b
       @first = Thread.new { output.binmode.gets(TEXT_SIZE_BYTES_MAX) || "" }
       Thread.new { @first.join && drain(output) { nil } }
       @logger = Thread.new { drain(errors) { |data| keep(data) } }
     end
 
-    # @return [String, nil] empty if the output has ended, nil if the time has
+    # Waits for the first line of standard output.
+    # @return [String, nil] the line, an empty String if the output ended first, or nil after a timeout
     def first_line
       line = @first.join(START_SECONDS_MAX)&.value
-      @waiter.join(STOP_SECONDS_MAX) if line&.empty? # A signal must not replace its own exit status.
+      @waiter.join(STOP_SECONDS_MAX) if line&.empty? # Let it exit, so that #stop can't change its status.
       line
     end
 
@@ -37,13 +38,13 @@ module Ticketing
       @waiter.value
     end
 
-    # The end of the standard error of a process that has stopped.
+    # Returns the tail of the process's standard error. Call this after #stop.
     def log
       @logger.join(STOP_SECONDS_MAX)
       @log.dup.force_encoding(Encoding::UTF_8).scrub.strip
     end
 
-    # The first line can have a token.
+    # Shows only the process id, because the captured output may contain a client token.
     def inspect = "#<#{self.class} #{@waiter.pid}>"
 
     private

@@ -1,7 +1,7 @@
 # frozen_string_literal: true
 
 module Ticketing
-  # The server of a test was not found, or did not start.
+  # The test server couldn't be started, is already closed, or is already running with different options.
   class DevServerError < StandardError; end
 
   # Runs `ticketing-server dev` on free loopback ports until it is closed or Ruby ends.
@@ -15,14 +15,14 @@ module Ticketing
     private_constant :PREFIX
     private_class_method :new
 
-    # Starts a server and waits until it grants locks. With a block, yields it, closes it after the block,
-    # and returns the block's value. Without a block, returns it.
+    # Starts a server and waits until it grants locks. With a block, yields the server, closes it afterwards,
+    # and returns the block's value. Without a block, returns the server for you to close.
     #
     # @param nodes [Integer] 1 for a single server, 3 or 5 for a cluster
     # @param tls [Boolean] whether clients connect with TLS
-    # @param long_holds [Boolean] whether acquires may have hold_max
-    # @param program [String, Pathname] the server: a path, or a name on the PATH
-    # @raise [DevServerError] there is no program, it has ended, or it is not ready after 30 s
+    # @param long_holds [Boolean] whether the server allows acquires with hold_max
+    # @param program [String, Pathname] the server executable: a path, or a name on the PATH
+    # @raise [DevServerError] the executable can't be run, exits early, or isn't ready within 30 s
     def self.start(nodes: 1, tls: false, long_holds: false, program: "ticketing-server")
       raise ArgumentError, "nodes #{nodes.inspect}: it must be 1, 3 or 5" unless [1, 3, 5].include?(nodes)
 
@@ -37,7 +37,7 @@ module Ticketing
       end
     end
 
-    # @return [String] the URL, for from_url or TICKETING_URL. It can have a token
+    # @return [String] the server's URL, for from_url or TICKETING_URL. It may contain a client token
     attr_reader :url
 
     # @api private
@@ -52,15 +52,15 @@ module Ticketing
       @process&.stop unless @url
     end
 
-    # @return [Broker] a new one, which is closed with the server
+    # @return [Broker] a new broker for this server. Closing the server closes the broker too
     def broker(pending_limit: Limits::PENDING_LIMIT_DEFAULT, listener: nil)
       raise DevServerError, "the server is closed; start a new one" if @brokers.frozen?
 
       Broker.from_url(url, pending_limit: pending_limit, listener: listener).tap { |made| @brokers << made }
     end
 
-    # Lets from_env connect to this server during the block, and then restores the variables. All threads
-    # share them, so tests that run in parallel threads must use {#url} or {#broker}.
+    # Sets the environment so that from_env connects to this server, runs the block, and restores the
+    # environment. All threads share ENV, so tests that run in parallel threads must use {#url} or {#broker}.
     def with_env
       saved = [Environment::URL, *Environment::NAMES.values].to_h { |name| [name, ENV.delete(name)] }
       ENV[Environment::URL] = url
@@ -69,7 +69,8 @@ module Ticketing
       saved&.each { |name, value| ENV[name] = value }
     end
 
-    # Closes the brokers of {#broker}, and stops the server. Idempotent. In a fork, it has no effect.
+    # Closes the brokers that {#broker} created, and stops the server. You can call this more than once. It
+    # does nothing in a forked child.
     # @return [void]
     def close
       return unless Process.pid == @owner
