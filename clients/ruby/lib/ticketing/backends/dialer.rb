@@ -37,6 +37,7 @@ module Ticketing
       @connection = connection
       @epoch = connection.epoch
       @connected = connected
+
       @untried = connection.found.dup
       @attempts = []
       @timer = @next_at = nil
@@ -54,6 +55,7 @@ module Ticketing
     # the same IO.select reported another socket that connected.
     def settle(attempt, now)
       socket = @attempts.delete(attempt)&.to_io or return
+
       code = socket.getsockopt(:SOCKET, :ERROR).int
       if code.zero?
         close
@@ -70,6 +72,7 @@ module Ticketing
         Transport.finish(@attempts.shift.to_io, :close)
         @failure = Reasons::NO_CONNECTION
       end
+
       now >= @next_at || @attempts.empty? ? advance(now) : wait(now)
     end
 
@@ -85,9 +88,11 @@ module Ticketing
     def start(address, now)
       socket = Socket.new(address.afamily, :STREAM)
       Fork::SOCKETS[socket] = true
+
       socket.setsockopt(:SOCKET, :KEEPALIVE, true)
       KEEPALIVE.each { |option, value| socket.setsockopt(:TCP, option, value) }
       socket.setsockopt(:TCP, :NODELAY, true)
+
       socket.connect_nonblock(address, exception: false)
       @attempts << Attempt.new(self, socket, now + @timing.connect)
       true

@@ -27,6 +27,7 @@ module Ticketing
           @look_ups.delete(Thread.current)
           sleep(PAUSE_SECONDS) while @forks.value?(Process.pid)
         end
+
         yield
       ensure
         @look_ups.delete(Thread.current)

@@ -33,6 +33,7 @@ module Ticketing
       # @return [String, nil] the bytes of the name, or nil for "off"
       def check(value, source)
         refuse("#{source} is a #{value.class}, not a String") unless value.is_a?(String)
+
         text = Text.transcoded(value)
         refuse("#{source} is not valid Unicode") unless text&.valid_encoding?
         if text.include?("://")

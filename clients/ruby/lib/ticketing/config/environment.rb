@@ -24,11 +24,13 @@ module Ticketing
         given = NAMES.to_h { |key, name| [key, environment[name]&.then { |text| value(key, text) }] }.compact
         check_exclusions(given)
         check_agreement(url, given) if url
+
         values = DEFAULTS.merge(given, url&.values || {})
         values[:tls] = "ca" if values[:ca]
         if values[:server_name] && values[:tls] == "off"
           refuse("#{NAMES[:server_name]} needs TLS; unset it, or set #{NAMES[:tls]} or #{NAMES[:ca]}")
         end
+
         Target.new(**values)
       end
 
@@ -45,6 +47,7 @@ module Ticketing
         text = Text.cleaned(text) unless VERBATIM.include?(key)
         check_present(NAMES[key], text)
         check_no_url(NAMES[key], text) unless key == :token
+
         Url.naming(NAMES[key]) do
           case key
           when :addresses then addresses(text)

@@ -44,6 +44,7 @@ module Ticketing
       @addresses = Array(addresses).map { |text| address(text) }
       check_count(fingerprint)
       @domain = Domain.new(fingerprint && check_fingerprint(fingerprint))
+
       @tls = tls_context(tls)
       @server_name = check_server_name(server_name)
       @pending_limit = check_pending_limit(pending_limit)
@@ -85,6 +86,7 @@ module Ticketing
         wait = check_wait_max(wait_max) unless wait_max.nil?
         check_lease(lease)
         check_budget(budget, lease)
+
         Terms.new(wait.ceil, lease.to_i, budget.to_f, hold_max.nil? ? nil : check_hold_max(hold_max, lease),
                   wait_max&.positive?)
       end
@@ -106,6 +108,7 @@ module Ticketing
           raise InvalidInputError, "token: the token has #{size} bytes; give the server's client token, " \
                                    "#{Limits::TOKEN_SIZE_BYTES_MIN} to #{Limits::TOKEN_SIZE_BYTES_MAX} bytes"
         end
+
         token.freeze
       end
 

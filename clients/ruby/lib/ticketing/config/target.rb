@@ -27,6 +27,7 @@ module Ticketing
         refuse("the URL has another token, or a token_file, beside the argument token; remove one of them")
       end
       check_context(context) unless context.nil?
+
       Target.new(**values, token: token || self[:token], context: context)
     end
 

@@ -16,6 +16,7 @@ module Ticketing
       def parse(url, source = "URL")
         refuse("the URL is a #{url.class}: give a String") unless url.is_a?(String)
         check_size(url, source)
+
         text = Text.cleaned(url)
         naming(source, Text.pasting_hint(text)) { target(text) }
       end
@@ -60,10 +61,12 @@ module Ticketing
         token = token(escaped) unless at.empty?
         addresses = hosts(names)
         values = parameters(query)
+
         if !has_tls && (values[:ca] || values[:server_name])
           refuse("ca and server_name need TLS; begin with ticketings://")
         end
         refuse("it has a token and a token_file; remove one of them") if token && values[:token_file]
+
         values[:fingerprint] &&= fingerprint(Text.cleaned(values[:fingerprint]))
         values[:server_name] &&= server_name(Text.cleaned(values[:server_name]))
         Target.new(addresses: addresses, token: token, tls: mode(has_tls, values[:ca]), **values)
@@ -88,6 +91,7 @@ module Ticketing
         if url.match?(FORBIDDEN)
           refuse("it has a #, a space or a control character; write them as %23, %20 and so on")
         end
+
         rest, _, query = scheme.post_match.partition("?")
         authority, _, path = rest.partition("/")
         refuse("it has a path; remove it, or write a / in the token as %2F") unless path.empty?
@@ -129,6 +133,7 @@ module Ticketing
           end
           refuse("it has the parameter #{name} twice; remove one") if values.key?(name.to_sym)
           refuse("the parameter #{name} is empty; give a value, or remove it") if value.empty?
+
           values[name.to_sym] = unescaped(value, "the parameter #{name}")
         end
       end

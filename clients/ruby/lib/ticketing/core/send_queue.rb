@@ -24,6 +24,7 @@ module Ticketing
     def take(session, now)
       batch = "".b
       @batch.clear
+
       while batch.bytesize < Limits::BATCH_SIZE_BYTES_MAX && !session.full? && (request = @queue.shift)
         next unless request.state == :queued && (frame = request.send_on(session, now))
 
@@ -31,6 +32,7 @@ module Ticketing
         @batch << request
         batch << frame
       end
+
       @batch_size = batch.bytesize
       batch
     end

@@ -20,6 +20,7 @@ module Ticketing
     def set(owner, at)
       cancel(owner)
       owner.timer = entry = Entry.new(at, owner)
+
       # Most new deadlines are the latest.
       if @entries.empty? || @entries.last.at <= at
         @entries.push(entry)

@@ -15,6 +15,7 @@ module Ticketing
     def initialize(program, arguments)
       @input, output, errors, @waiter = Open3.popen3([program, program], *arguments)
       Fork::SOCKETS[@input] = true # Otherwise a fork's copy of the pipe would keep the server running.
+
       @log = "".b
       @first = Thread.new { output.binmode.gets(TEXT_SIZE_BYTES_MAX) || "" }
       Thread.new { @first.join && drain(output) { nil } }

@@ -45,6 +45,7 @@ module Ticketing
       @owner = Process.pid
       @brokers = []
       @process = run(program, arguments)
+
       line = @process.first_line
       @url = line.delete_prefix(PREFIX).strip.force_encoding(Encoding::UTF_8) if line&.start_with?(PREFIX)
       raise DevServerError, "`#{program} dev` #{failure(line, @process.stop)}:\n#{log}" unless @url
