@@ -78,10 +78,10 @@ module Ticketing
         refuse("the parameter server_name is empty or has a blank; give the name in the certificate")
       end
 
-      def mode(has_tls, authority)
+      def mode(has_tls, ca_path)
         return "off" unless has_tls
 
-        authority ? "ca" : "system"
+        ca_path ? "ca" : "system"
       end
 
       # Splits a URL into three values: whether it uses TLS, the `TOKEN@HOSTS` part, and the query string.

@@ -14,7 +14,7 @@ module Ticketing
       @call = call
       @key = key
       @deadline = deadline
-      @taken_until = call.began_at # When a server last had the request queued. Outages count from here.
+      @queued_until = call.began_at # When a server last had the request queued. Outages count from here.
       @was_busy = false
       @answer_due_at = deadline + context.timing.answer_grace
       @timer = @withdrawal = nil
@@ -28,7 +28,7 @@ module Ticketing
     # Records a reply after which the call keeps waiting.
     def answered(request, reply, now)
       @was_busy = reply.op == Wire::BUSY
-      @taken_until = now if reply.op == Wire::TIMED_OUT
+      @queued_until = now if reply.op == Wire::TIMED_OUT
       request_ended(request, now)
     end
 
@@ -61,12 +61,12 @@ module Ticketing
 
     # Servers don't confirm that they have queued a request, so assume it if the request lasted long enough.
     def request_ended(request, now)
-      @taken_until = now if now - request.sent_at >= @context.timing.taken
+      @queued_until = now if now - request.sent_at >= @context.timing.taken
       check_outage(now)
     end
 
     def check_outage(now)
-      @context.outage_warning.check(@key, now - @taken_until, now, was_busy: @was_busy) if now < @deadline
+      @context.outage_warning.check(@key, now - @queued_until, now, was_busy: @was_busy) if now < @deadline
     end
   end
 end

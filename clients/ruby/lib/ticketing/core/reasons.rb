@@ -21,14 +21,14 @@ module Ticketing
     SILENT = "the server stopped answering; check that it is running and reachable"
     WRONG_NAME = "the server's certificate is for another name, so give that name as server_name"
 
-    UNKNOWN_AUTHORITY = [
+    UNKNOWN_CA = [
       OpenSSL::X509::V_ERR_UNABLE_TO_GET_ISSUER_CERT, OpenSSL::X509::V_ERR_UNABLE_TO_GET_ISSUER_CERT_LOCALLY,
       OpenSSL::X509::V_ERR_DEPTH_ZERO_SELF_SIGNED_CERT, OpenSSL::X509::V_ERR_SELF_SIGNED_CERT_IN_CHAIN,
       OpenSSL::X509::V_ERR_CERT_SIGNATURE_FAILURE, OpenSSL::X509::V_ERR_UNABLE_TO_VERIFY_LEAF_SIGNATURE
     ].freeze
     # OpenSSL's X509_V_ERR_HOSTNAME_MISMATCH, for which some builds of Ruby have no constant.
     HOSTNAME_MISMATCH = 62
-    private_constant :UNKNOWN_AUTHORITY, :HOSTNAME_MISMATCH
+    private_constant :UNKNOWN_CA, :HOSTNAME_MISMATCH
 
     # Says why OpenSSL has refused the server's certificate, and what to do.
     def self.certificate(verify_result)
@@ -36,7 +36,7 @@ module Ticketing
       when OpenSSL::X509::V_ERR_CERT_NOT_YET_VALID, OpenSSL::X509::V_ERR_CERT_HAS_EXPIRED
         "the server's certificate or its authority is not valid now, so renew it or correct this " \
         "machine's clock; restart this program after changing its CA file"
-      when *UNKNOWN_AUTHORITY
+      when *UNKNOWN_CA
         "no trusted authority has signed the server's certificate, so give its CA file as ca in the URL " \
         "or as tls"
       when HOSTNAME_MISMATCH then WRONG_NAME
