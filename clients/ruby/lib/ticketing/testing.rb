@@ -25,7 +25,8 @@ module Ticketing
     # The test's server. The first call starts it, with the options of {DevServer.start}.
     # @return [DevServer]
     def ticketing_server(**options)
-      @ticketing_server ||= DevServer.start(**(@ticketing_options = options))
+      @ticketing_options = options unless @ticketing_server
+      @ticketing_server ||= DevServer.start(**options)
       return @ticketing_server if options.empty? || options == @ticketing_options
 
       raise DevServerError, "the test's server runs already with other options; give them in the first " \

@@ -40,7 +40,8 @@ module Ticketing
 
       @untried = connection.found.dup
       @attempts = []
-      @timer = @next_at = nil
+      @timer = nil
+      @next_at = nil
       @failure = "the host has no address"
     end
 

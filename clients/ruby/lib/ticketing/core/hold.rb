@@ -14,7 +14,9 @@ module Ticketing
       super(context, keys, token, Lease.new(@began, terms.lease, context.clocks), now)
       @bound = Lease.new(@began, terms.hold_max, context.clocks)
       @lease_seconds = terms.lease
-      @timer = @renewal = @ended_at = nil
+      @timer = nil
+      @renewal = nil
+      @ended_at = nil
     end
 
     # When the current lease ends or hold_max is reached, whichever is first. Once a thread has seen this

@@ -10,7 +10,8 @@ module Ticketing
     Start = Struct.new(:sent_at, :lead)
 
     def initialize(start, seconds, clocks)
-      @valid_before = @ends_at = start.sent_at + seconds
+      @ends_at = start.sent_at + seconds
+      @valid_before = @ends_at
       @lead = start.lead
       @clocks = clocks
     end

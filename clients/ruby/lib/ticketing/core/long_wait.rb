@@ -17,7 +17,8 @@ module Ticketing
       @queued_until = call.began_at # When a server last had the request queued. Outages count from here.
       @was_busy = false
       @answer_due_at = deadline + context.timing.answer_grace
-      @timer = @withdrawal = nil
+      @timer = nil
+      @withdrawal = nil
     end
 
     # Starts periodic checks for a refused client token or an outage, while the call can't send its request.

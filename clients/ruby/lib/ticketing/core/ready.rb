@@ -11,7 +11,8 @@ module Ticketing
     def initialize(timeout)
       super()
       @timeout = timeout
-      @timer = @context = nil
+      @timer = nil
+      @context = nil
     end
 
     # Starts the call in an engine.

@@ -22,8 +22,12 @@ module Ticketing
       @connection = connection
       @state = :queued
       @sent_at = 0.0 # Set just before the request is written to the socket.
-      @wait = @op = @offset = 0
-      @session = @id = @lead = nil
+      @wait = 0
+      @op = 0
+      @offset = 0
+      @session = nil
+      @id = nil
+      @lead = nil
     end
 
     # Returns the frame and marks the request as sent. Returns nil if the call has no time left.

@@ -12,7 +12,8 @@ module Ticketing
 
     # Records a reply that causes a retry, replacing any earlier reason.
     def answered(reply)
-      @named_leader = @went_silent = nil
+      @named_leader = nil
+      @went_silent = nil
       @named_leader = reply.op == Wire::MOVED ? reply.value : Wire::NO_SLOT if Replies.retryable?(reply)
       @was_busy = reply.op == Wire::BUSY
     end

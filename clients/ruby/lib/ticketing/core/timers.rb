@@ -19,7 +19,8 @@ module Ticketing
     # Sets or replaces the owner's deadline.
     def set(owner, at)
       cancel(owner)
-      owner.timer = entry = Entry.new(at, owner)
+      entry = Entry.new(at, owner)
+      owner.timer = entry
 
       # Most new deadlines are the latest.
       if @entries.empty? || @entries.last.at <= at
@@ -32,7 +33,8 @@ module Ticketing
     # Removes the owner's deadline, if it has one.
     def cancel(owner)
       entry = owner.timer or return
-      owner.timer = entry.owner = nil
+      owner.timer = nil
+      entry.owner = nil
       @cancelled += 1
       return if @cancelled <= COMPACT_COUNT_MIN || @cancelled <= @entries.size / 2
 
