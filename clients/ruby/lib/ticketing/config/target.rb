@@ -20,7 +20,7 @@ module Ticketing
 
     def addresses = self[:addresses].map(&:to_s)
 
-    # Returns a copy that includes the `token:` and `tls:` arguments of from_url, unless they conflict.
+    # Returns a copy that includes the `token:` and `tls:` arguments of from_url. Raises on a conflict.
     def beside(token, context)
       token &&= Settings.check_token(token)
       if token && (self[:token_file] || values.fetch(:token, token) != token)

@@ -20,7 +20,7 @@ module Ticketing
     end
 
     # When the current lease ends or hold_max is reached, whichever is first. Once a thread has seen this
-    # deadline pass, @ended_at fixes it. There is no mutex, because a signal handler cannot lock one.
+    # deadline pass, @ended_at freezes it. There is no mutex, because a signal handler cannot lock one.
     def valid_before
       now = @context.clocks.monotonic
       ends_at = [super, @bound.valid_before].min

@@ -1,8 +1,8 @@
 # frozen_string_literal: true
 
 module Ticketing
-  # Probes the server while an acquire is waiting and no other replies arrive. Each reply shows that the lock
-  # hadn't been granted when the probe was sent, so the lease can be counted from then. A missing reply
+  # Probes the server while an acquire is waiting and no other replies arrive. A confirmation shows that the
+  # lock hadn't been granted when the probe was sent, so the lease can be counted from then. A missing reply
   # reveals a dead connection. A probe is a withdrawal of its own request id, which changes nothing.
   # @api private
   class Prober
