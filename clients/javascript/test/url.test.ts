@@ -149,3 +149,17 @@ test("a broker from a URL takes locks and options, and shows no token", async (t
   assert.ok(events.length >= 4);
   assertSecret([broker, ticket, events]);
 });
+
+test("neither an error nor its cause shows a secret that was given as a path", () => {
+  const secret = "5e".repeat(32);
+  const mistyped = `${secret}.pem`;
+
+  for (const path of [secret, `# shop\r\n"${secret}"\r\n`, `-----BEGIN PRIVATE KEY-----\nM${secret}\n`, mistyped]) {
+    for (const parameter of ["token_file", "ca"]) {
+      assert.throws(
+        () => Broker.fromUrl(`ticketings://127.0.0.1?${parameter}=${encodeURIComponent(path)}`),
+        (error) => error instanceof InvalidInputError && inspect(error).includes(secret) === (path === mistyped),
+      );
+    }
+  }
+});
