@@ -10,6 +10,7 @@ pub mod frames;
 mod http;
 mod identity;
 mod login;
+mod output;
 mod process;
 pub mod releases;
 #[cfg(unix)]
@@ -17,6 +18,7 @@ mod status;
 mod storage;
 #[cfg(unix)]
 mod tearing;
+mod wait;
 
 pub use address::free_address;
 pub use client::{Client, connect};
@@ -26,9 +28,11 @@ pub use cluster::{Cluster, Settings};
 pub use http::{Http, Response};
 pub use identity::{Identity, Slot, free_slots};
 pub use login::{Login, read_hello};
-pub use process::{Process, wait_until};
+pub use output::{next_line_of, output_of};
+pub use process::Process;
 #[cfg(unix)]
 pub use status::Status;
 pub use storage::{Storage, Syncs};
 #[cfg(unix)]
 pub use tearing::Sectors;
+pub use wait::wait_until;

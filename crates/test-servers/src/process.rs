@@ -1,27 +1,13 @@
 //! A child process that does not outlive the test.
 
-use std::io::{BufRead, BufReader};
+use crate::output::next_line_of;
+use crate::wait::wait_until;
 use std::net::SocketAddr;
 use std::process::{Child, Command, ExitStatus, Stdio};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
-/// Pause between two checks of a condition.
-const POLL: Duration = Duration::from_millis(10);
 /// Longest time from SIGSTOP until all threads have stopped.
 const STOP_TIME_MAX: Duration = Duration::from_secs(30);
-
-/// Checks a condition until it holds. Returns `false` if it does not hold within the time limit.
-#[expect(clippy::disallowed_methods, reason = "real processes run in real time")]
-pub fn wait_until(time_max: Duration, mut condition: impl FnMut() -> bool) -> bool {
-    let start = Instant::now();
-    while !condition() {
-        if start.elapsed() > time_max {
-            return false;
-        }
-        std::thread::sleep(POLL);
-    }
-    true
-}
 
 /// A running process. It is killed when this is dropped.
 #[derive(Debug)]
@@ -48,12 +34,8 @@ impl Process {
 
     /// Waits for the first line on standard output, which must be a pipe.
     pub fn read_line(&mut self) -> Result<(), String> {
-        let stdout = self.child.stdout.as_mut().ok_or("the output is not a pipe")?;
-        match BufReader::new(stdout).read_line(&mut self.line) {
-            Ok(0) => Err("the process ended without output".into()),
-            Ok(_) => Ok(()),
-            Err(error) => Err(error.to_string()),
-        }
+        self.line = next_line_of(&mut self.child)?;
+        if self.line.is_empty() { Err("the process ended without output".into()) } else { Ok(()) }
     }
 
     /// Returns the addresses in the start line of a server.

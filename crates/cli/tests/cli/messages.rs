@@ -1,15 +1,14 @@
 //! The exact messages if the command line cannot acquire a lock. Each names the problem and the
 //! remedy.
 
+use crate::command::{output, ticketing};
 use std::net::{Ipv4Addr, SocketAddr};
-use std::process::Command;
 use ticketing_test_models::servers::{Act, Authority, Request, Server};
 use ticketing_test_servers::free_address;
 use ticketing_wire_codec::limits::{HELLO_SIZE_BYTES, PROOF_SIZE_BYTES};
 use ticketing_wire_codec::{ErrorCode, Reply};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpListener;
-use tokio::task::spawn_blocking;
 
 /// More tries than a busy machine needs.
 const TRIES_MAX: u32 = 20;
@@ -17,12 +16,9 @@ const TRIES_MAX: u32 = 20;
 /// Runs `ticketing lock`. Returns its exit code and its message without the address.
 async fn failure(address: impl ToString, flags: &[&str], variables: &[(&str, &str)]) -> String {
     let address = address.to_string();
-    let mut command = Command::new(env!("CARGO_BIN_EXE_ticketing"));
-    command.args(["lock", "k", "--wait", "3s"]).args(flags).args(["--", "echo", "ran"]);
-    command.env_clear().env("PATH", "/usr/bin:/bin").env("TICKETING_ADDRESSES", &address);
-    command.envs(variables.iter().copied());
-    let output = spawn_blocking(move || command.output()).await;
-    let output = output.expect("no panic").expect("it runs");
+    let mut command = ticketing(&address, &["lock", "k", "--wait", "3s"]);
+    command.args(flags).args(["--", "echo", "ran"]).envs(variables.iter().copied());
+    let output = output(command).await;
     assert!(output.stdout.is_empty(), "{output:?}");
     let message = String::from_utf8(output.stderr).expect("text").replace(&address, "ADDRESS");
     format!("{}: {message}", output.status.code().expect("no signal"))

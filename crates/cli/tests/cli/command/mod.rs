@@ -4,9 +4,9 @@ pub(crate) mod servers;
 #[cfg(target_os = "linux")]
 pub(crate) mod terminal;
 
-use std::io::{BufRead, BufReader};
 use std::process::{Child, Command, Output, Stdio};
 use std::time::Duration;
+use ticketing_test_servers::{next_line_of, output_of};
 use tokio::task::spawn_blocking;
 
 /// Much longer than any test takes, even on a busy machine.
@@ -27,21 +27,18 @@ pub(crate) fn program(program: &str, address: impl ToString, arguments: &[&str])
 }
 
 pub(crate) async fn output(mut command: Command) -> Output {
-    spawn_blocking(move || command.output().expect("it runs")).await.expect("no panic")
+    spawn_blocking(move || output_of(command.spawn().expect("it runs"))).await.expect("no panic")
 }
 
 pub(crate) async fn end(child: Child) -> Output {
-    spawn_blocking(move || child.wait_with_output().expect("it ends")).await.expect("no panic")
+    spawn_blocking(move || output_of(child)).await.expect("no panic")
 }
 
 /// Starts a command and waits for its first line of output.
 pub(crate) async fn started(mut command: Command) -> Child {
     spawn_blocking(move || {
         let mut child = command.spawn().expect("it runs");
-        let mut line = String::new();
-        let stdout = child.stdout.as_mut().expect("piped");
-        // A larger buffer would also read what follows the line.
-        BufReader::with_capacity(1, stdout).read_line(&mut line).expect("a line");
+        next_line_of(&mut child).expect("a line");
         child
     })
     .await

@@ -3,7 +3,7 @@
 use super::rig::{Server, command, end, run};
 use std::net::Ipv4Addr;
 use std::os::unix::fs::PermissionsExt;
-use ticketing_test_servers::free_address;
+use ticketing_test_servers::{free_address, output_of};
 
 #[test]
 fn commands_find_a_server_by_its_address() {
@@ -52,7 +52,7 @@ fn status_waits_for_the_first_server_of_a_machine() {
     let impatient = end(status("1"));
     assert!(impatient.errors.contains("check that the server runs"), "{}", impatient.errors);
     let server = Server::start_with(&[], &settings);
-    let waited = waiting.wait_with_output().expect("it ends");
+    let waited = output_of(waiting);
     assert!(waited.status.success(), "{}", String::from_utf8_lossy(&waited.stderr));
     server.stop();
 }

@@ -1,14 +1,15 @@
 //! `ticketing-server dev`.
 
-use super::rig::{NOTHING, PROGRAM, Server, command, end, run};
+use super::rig::{NOTHING, PROGRAM, Server, command, end, output_channel, run};
 use super::url::Url;
 use crate::support::{Client, PATIENCE, acquire, eventually, id, renewal};
 use rustix::process::{Pid, Signal, kill_process_group};
 use serde_json::Value;
 use std::ffi::OsStr;
 use std::fs;
-use std::io::{self, BufRead, BufReader, PipeReader, Write};
+use std::io::{self, BufRead, BufReader, Write};
 use std::os::unix::ffi::OsStrExt;
+use std::os::unix::net::UnixStream;
 use std::os::unix::process::CommandExt;
 use std::path::Path;
 use std::process::{Command, Stdio};
@@ -20,7 +21,7 @@ use ticketing_wire_codec::Reply;
 struct Dev {
     process: Process,
     url: Url,
-    output: BufReader<PipeReader>,
+    output: BufReader<UnixStream>,
 }
 
 impl Dev {
@@ -29,7 +30,7 @@ impl Dev {
     }
 
     fn spawn(mut command: Command) -> Self {
-        let (output, input) = io::pipe().expect("a pipe");
+        let (output, input) = output_channel();
         let process = Process::spawn(command.stdout(input).stderr(Stdio::inherit()));
         drop(command);
         let (mut output, mut line) = (BufReader::new(output), String::new());
@@ -86,6 +87,7 @@ fn the_printed_page_and_commands_show_a_lock() {
     let typed = |line: String| {
         let mut shell = Command::new("sh");
         shell.arg("-c").arg(format!("\"$0\" {line}")).arg(PROGRAM).env_clear();
+        shell.stdout(Stdio::piped());
         end(shell).output
     };
     assert!(typed(dev.line("# Locks: ticketing-server ")).contains("seat-1"));

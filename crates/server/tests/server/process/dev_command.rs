@@ -1,13 +1,14 @@
 //! `ticketing-server dev -- COMMAND`.
 
-use super::rig::{NOTHING, PROGRAM, command, end, in_own_session, run};
+use super::rig::{NOTHING, PROGRAM, command, end, in_own_session, output_channel, run};
 use super::url::Url;
 use crate::support::PATIENCE;
 use rustix::process::{Pid, Signal, kill_process_group};
 use rustix::pty::{self, OpenptFlags};
 use std::collections::BTreeMap;
 use std::fs::{self, File};
-use std::io::{self, BufRead, BufReader, PipeReader, Write};
+use std::io::{self, BufRead, BufReader, Write};
+use std::os::unix::net::UnixStream;
 use std::process::{Command, Stdio};
 use tempfile::TempDir;
 use ticketing_test_servers::Process;
@@ -24,7 +25,7 @@ struct Running {
     process: Process,
     url: Url,
     /// Both outputs.
-    output: BufReader<PipeReader>,
+    output: BufReader<UnixStream>,
     _home: TempDir,
 }
 
@@ -33,7 +34,7 @@ impl Running {
         let home = TempDir::new().expect("a directory");
         let mut dev = command(&["dev", "--", "sh", "-c", script], &[("TMPDIR", home.path())]);
         in_own_session(&mut dev, terminal.is_some());
-        let (output, input) = io::pipe().expect("a pipe");
+        let (output, input) = output_channel();
         dev.stdin(terminal.map_or_else(Stdio::null, Stdio::from));
         dev.stdout(input.try_clone().expect("a descriptor")).stderr(input);
         let process = Process::spawn(&mut dev).expect("it starts");
@@ -138,7 +139,7 @@ fn the_command_inherits_the_limits_and_ignored_signals_of_the_caller() {
         show='ulimit -n; grep SigIgn /proc/self/status | tail -c 8'
         sh -c "$show"; "$0" dev -- sh -c "$show""#;
     let mut shell = Command::new("sh");
-    shell.args(["-c", script]).arg(PROGRAM);
+    shell.args(["-c", script]).arg(PROGRAM).stdin(Stdio::null()).stdout(Stdio::piped());
     let output = end(shell).output;
     let lines: Vec<_> = output.lines().collect();
     assert_eq!(lines[..2], lines[2..]);

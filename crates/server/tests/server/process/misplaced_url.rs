@@ -2,7 +2,8 @@
 
 use std::fs::{self, DirBuilder};
 use std::os::unix::fs::{DirBuilderExt, MetadataExt};
-use std::process::Command;
+use std::process::{Command, Stdio};
+use ticketing_test_servers::output_of;
 
 const URL: &str = "ticketings://s3cr3t-0123456789,s3cr3t@127.0.0.1:1?ca=ca.pem";
 
@@ -16,7 +17,8 @@ fn run(arguments: &[&str], variables: &[(&str, &str)]) -> (bool, String) {
     fs::write(sockets.join("5225"), "").expect("the directory is ours");
     let mut command = Command::new(env!("CARGO_BIN_EXE_ticketing-server"));
     command.args(arguments).current_dir(&home).env_clear().env("TMPDIR", home.path());
-    let output = command.envs(variables.iter().copied()).output().expect("it runs");
+    command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped());
+    let output = output_of(command.envs(variables.iter().copied()).spawn().expect("it runs"));
     let text = String::from_utf8([output.stdout, output.stderr].concat()).expect("text");
     assert!(!text.contains("s3cr3t"), "{arguments:?} {variables:?}: {text}");
     (output.status.success(), text)

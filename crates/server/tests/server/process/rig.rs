@@ -5,12 +5,13 @@ use std::ffi::{OsStr, OsString};
 use std::fs::File;
 use std::io;
 use std::net::{Ipv4Addr, SocketAddr, TcpStream};
-use std::os::fd::AsRawFd;
+use std::os::fd::{AsRawFd, OwnedFd};
 use std::os::unix::fs::OpenOptionsExt;
+use std::os::unix::net::UnixStream;
 use std::os::unix::process::CommandExt;
 use std::process::{Command, ExitStatus, Stdio};
 use std::sync::LazyLock;
-use ticketing_test_servers::{Process, free_address};
+use ticketing_test_servers::{Process, free_address, output_of};
 
 pub(crate) const NOTHING: &[(&str, &str)] = &[];
 pub(crate) const PROGRAM: &Program = &Program;
@@ -105,10 +106,19 @@ pub(crate) fn run_into(arguments: &[&str], stdout: Stdio, stderr: Stdio) -> Ende
     end(command)
 }
 
+/// Runs a command until it exits, and returns those of its outputs that are piped.
 pub(crate) fn end(mut command: Command) -> Ended {
-    let ended = command.output().expect("the binary starts");
+    let ended = output_of(command.spawn().expect("the binary starts"));
     let text = |bytes| String::from_utf8(bytes).expect("text");
     Ended { status: ended.status, output: text(ended.stdout), errors: text(ended.stderr) }
+}
+
+/// Returns the reading and writing ends of a channel for a program's output. Unlike with a pipe, a
+/// read fails if the program stays silent for too long.
+pub(crate) fn output_channel() -> (UnixStream, OwnedFd) {
+    let (reader, writer) = UnixStream::pair().expect("a pair of sockets");
+    reader.set_read_timeout(Some(2 * PATIENCE)).expect("a socket option");
+    (reader, writer.into())
 }
 
 impl Server {

@@ -3,11 +3,11 @@
 
 use super::rig::{Cluster, NODE_COUNT};
 use super::tls::{Authority, HOST};
-use crate::process::rig::{PROGRAM, in_own_session};
+use crate::process::rig::{PROGRAM, end, in_own_session};
 use crate::support::{eventually, id, release};
 use rcgen::ExtendedKeyUsagePurpose::{ClientAuth, ServerAuth};
 use std::fs;
-use std::process::Command;
+use std::process::{Command, Stdio};
 use ticketing_wire_codec::Reply;
 
 const OLD_TOKEN: &str = "the-old-peer-token-of-this-test";
@@ -110,8 +110,9 @@ fn a_certificate_that_other_nodes_refuse_fails_the_check_and_is_not_put_in_force
         let files = NAMES[1..].iter().map(|name| (name, file(&cluster, 0, name)));
         let mut command = Command::new(PROGRAM);
         command.arg("check").env_clear().envs(cluster.settings(0)).envs(files);
-        let ended = command.output().expect("it starts");
-        (ended.status.code(), String::from_utf8(ended.stderr).expect("text"))
+        command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped());
+        let ended = end(command);
+        (ended.status.code(), ended.errors)
     };
     for (pair, cause) in [
         (authority.certificate_for(HOST, &[ServerAuth]), "lacks clientAuth"),
