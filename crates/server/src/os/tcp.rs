@@ -27,6 +27,12 @@ pub(crate) fn peek(stream: &TcpStream, bytes: &mut [u8]) -> io::Result<usize> {
     Ok(recv(stream, bytes, RecvFlags::PEEK)?.0)
 }
 
+/// How much input is waiting in the kernel, or 0 if the system doesn't say.
+#[cfg(target_os = "linux")]
+pub(crate) fn unread_size_bytes(stream: &TcpStream) -> u64 {
+    rustix::io::ioctl_fionread(stream).unwrap_or(0)
+}
+
 /// Throttles the polling of a socket that has unread input. This is a no-op on Unix, where the same
 /// input isn't reported as ready again.
 #[derive(Debug, Default)]

@@ -32,7 +32,7 @@ pub(super) async fn accept(peers: Arc<Peers>, listener: TcpListener) {
         UnauthenticatedConnections::new(UNAUTHENTICATED_PEER_COUNT_MAX, PEER_HANDSHAKE_TIME_MAX);
     let refusal_log = Arc::new(RefusalLog::new(peers.shared.now()));
     let connections = Arc::clone(&unauthenticated);
-    let take = move |stream: TcpStream, address: SocketAddr| {
+    let take = move |_: &TcpListener, stream: TcpStream, address: SocketAddr| {
         if let Some((place, displaced)) = connections.enter(address.into()) {
             let peers = Arc::clone(&peers);
             let refusal_log = Arc::clone(&refusal_log);

@@ -5,7 +5,7 @@ use super::fair_queue::{FairQueue, Turn};
 use super::source::Source;
 use crate::limits::BACKGROUND_THREAD_COUNT_MAX;
 use crate::os::system::lower_priority;
-use std::future::Future;
+use std::future::{Future, poll_fn};
 use std::io;
 use std::pin::Pin;
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
@@ -66,6 +66,18 @@ impl Background {
         Ok(background)
     }
 
+    /// Waits for a job and runs it, so that a test can stand in for the threads.
+    #[cfg(all(test, target_os = "linux"))]
+    pub(crate) async fn run_next(&self) {
+        loop {
+            let job = self.0.lock().pop();
+            match job {
+                Some(job) => return job(),
+                None => tokio::task::yield_now().await,
+            }
+        }
+    }
+
     /// Runs a function on one of the threads.
     async fn run<T: Send + 'static>(
         &self,
@@ -106,7 +118,7 @@ impl Jobs {
     }
 
     fn lock(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+        lock(&self.state)
     }
 }
 
@@ -137,8 +149,9 @@ impl Drop for Queued<'_> {
 
 /// A future that is expensive to poll. The background threads poll it, while the task that owns it
 /// only waits.
-pub(crate) struct Offloaded<T> {
-    future: Option<Pin<Box<dyn Future<Output = T> + Send>>>,
+pub(crate) struct Offloaded<F> {
+    /// Empty from the moment that a thread takes the future until its step has returned.
+    future: Arc<Mutex<Option<Pin<Box<F>>>>>,
     has_begun: bool,
     wakeup: Arc<Wakeup>,
 }
@@ -152,26 +165,47 @@ impl Wake for Wakeup {
     }
 }
 
-impl<T: Send + 'static> Offloaded<T> {
-    pub(crate) fn new(future: impl Future<Output = T> + Send + 'static) -> Self {
-        Self { future: Some(Box::pin(future)), has_begun: false, wakeup: Arc::default() }
+impl<T: Send + 'static, F: Future<Output = T> + Send + 'static> Offloaded<F> {
+    pub(crate) fn new(future: F) -> Self {
+        let future = Arc::new(Mutex::new(Some(Box::pin(future))));
+        Self { future, has_begun: false, wakeup: Arc::default() }
     }
 
     /// Polls the future once on one of the threads. `None` if it has to wait for I/O. Must not be
     /// called again after it was cancelled or has returned the result.
-    pub(crate) async fn step(&mut self, threads: &Background, source: Source) -> Option<T> {
-        let mut future = self.future.take().expect("neither complete nor cancelled");
+    ///
+    /// Until a thread takes the future, the calling task polls `watch` with it. If `watch`
+    /// completes, the step is cancelled, and that value becomes the result. `watch` may replace the
+    /// future's wakers, because the thread's poll always comes later and registers them again.
+    pub(crate) async fn step(
+        &mut self,
+        threads: &Background,
+        source: Source,
+        watch: fn(Pin<&mut F>, &mut Context<'_>) -> Poll<T>,
+    ) -> Option<T> {
+        let queued = Arc::clone(&self.future);
         let waker = Waker::from(Arc::clone(&self.wakeup));
         let poll = move || {
+            let mut future = lock(&queued).take().expect("neither complete nor cancelled");
             let polled = future.as_mut().poll(&mut Context::from_waker(&waker));
             (future, polled)
         };
-        let (future, polled) = threads.run(source, self.has_begun, poll).await;
+        let watched = poll_fn(|cx| match &mut *lock(&self.future) {
+            Some(future) => watch(future.as_mut(), cx),
+            None => Poll::Pending,
+        });
+
+        let (future, polled) = tokio::select! {
+            biased;
+            result = watched => return Some(result),
+            stepped = threads.run(source, self.has_begun, poll) => stepped,
+        };
+
         self.has_begun = true;
         match polled {
             Poll::Ready(result) => Some(result),
             Poll::Pending => {
-                self.future = Some(future);
+                *lock(&self.future) = Some(future);
                 None
             }
         }
@@ -185,12 +219,16 @@ impl<T: Send + 'static> Offloaded<T> {
     /// Drives the future to completion, without a timeout.
     pub(crate) async fn complete(mut self, threads: &Background, source: Source) -> T {
         loop {
-            if let Some(result) = self.step(threads, source).await {
+            if let Some(result) = self.step(threads, source, |_, _| Poll::Pending).await {
                 return result;
             }
             self.ready().await;
         }
     }
+}
+
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 #[cfg(test)]
@@ -212,7 +250,7 @@ mod tests {
             let number: u32 = receiver.await.expect("sent");
             (number, name())
         });
-        assert_eq!(future.step(&threads, source()).await, None);
+        assert_eq!(future.step(&threads, source(), |_, _| Poll::Pending).await, None);
         sender.send(7).expect("the future waits");
         assert_eq!(future.complete(&threads, source()).await, (7, Some("test".into())));
     }
@@ -239,7 +277,7 @@ mod tests {
         let (sender, steps) = channel();
         let handshake = |_| {
             let (sender, mut step) = (sender.clone(), 'n');
-            let endless = std::future::poll_fn(move |context| {
+            let endless = poll_fn(move |context| {
                 sender.send(std::mem::replace(&mut step, 'b')).expect("the test listens");
                 context.waker().wake_by_ref();
                 Poll::<()>::Pending

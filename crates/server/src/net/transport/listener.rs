@@ -71,6 +71,10 @@ pub(crate) fn overlap(one: SocketAddr, other: SocketAddr) -> bool {
 
 fn try_bind(address: SocketAddr) -> io::Result<TcpListener> {
     let socket = bound_socket(address)?;
+    // Otherwise Linux leaves everything behind an urgent byte out of a socket's count of unread
+    // input. Errors are ignored, because a sandbox may lack the option.
+    #[cfg(target_os = "linux")]
+    let _ = socket.set_out_of_band_inline(true);
     socket.listen(LISTEN_BACKLOG)?;
     TcpListener::from_std(socket.into())
 }
@@ -87,8 +91,11 @@ fn bound_socket(address: SocketAddr) -> io::Result<Socket> {
     Ok(socket)
 }
 
-/// Limits the kernel's buffers of all connections that are accepted from now on. Otherwise a client
-/// that sends without reading could make them grow to many megabytes.
+/// Limits the kernel's buffers of all connections that arrive from now on. Otherwise a client that
+/// sends without reading could make them grow to many megabytes.
+///
+/// Don't shrink the buffers of an established connection instead. On loopback, its segments would
+/// no longer fit into the window, and the client would stall for 200 ms at a time.
 pub(crate) fn limit_buffers(listener: &TcpListener, size_bytes: usize) {
     let socket = SockRef::from(listener);
     // Ignore errors, because the server also works without these limits.
@@ -100,7 +107,7 @@ pub(crate) fn limit_buffers(listener: &TcpListener, size_bytes: usize) {
 /// descriptor by closing an unauthenticated connection.
 pub(crate) async fn accept(
     listener: TcpListener,
-    take: impl Fn(TcpStream, SocketAddr),
+    take: impl Fn(&TcpListener, TcpStream, SocketAddr),
     unauthenticated: Arc<UnauthenticatedConnections>,
 ) {
     let mut is_failing = false;
@@ -116,7 +123,7 @@ pub(crate) async fn accept(
         match listener.accept().await {
             Ok((stream, address)) => {
                 is_failing = false;
-                take(stream, address);
+                take(&listener, stream, address);
             }
             // The peer closed the connection before it was accepted.
             Err(error) if error.kind() == io::ErrorKind::ConnectionAborted => {}

@@ -73,7 +73,7 @@ fn silent_slow_and_invalid_handshakes_end_in_time() {
     let mut silent = connect(rig.address);
     let mut dripping = connect(rig.address);
     let mut garbage = connect(rig.address);
-    garbage.write_all(&[b'G'; 10_000]).expect("sent");
+    garbage.write_all(&[b'G'; 8_000]).expect("sent");
     // The verdict arrives although the client has sent more than a proof.
     assert_eq!(handshake(&mut garbage, Some(TOKEN)).expect("a verdict"), VERDICT_REFUSED);
     assert!(is_ended(&mut garbage, 0));
