@@ -1,6 +1,7 @@
 //! Warnings about settings that are accepted, but are probably mistakes.
 
 use super::Settings;
+use super::env_syntax::contains_setting;
 use ticketing_auth::{TokenList, has_placeholder, path_warning, without_url_tokens};
 
 const STATE_DIR_REMEDY: &str = "; to correct it, stop the server and move that directory too, \
@@ -31,6 +32,15 @@ impl Settings {
             };
             let found = self.place(name, &path.to_string_lossy()).zip(path_warning(path));
             warnings.extend(found.map(|(place, warning)| format!("{place}: {warning}{remedy}")));
+        }
+
+        // If Docker or systemd has read the env file, only the value shows that lines were joined.
+        // Leave the path out of the message, because the appended setting may be a token.
+        if self.state_dir.as_ref().is_some_and(|path| contains_setting(&path.to_string_lossy())) {
+            warnings.push(format!(
+                "TICKETING_STATE_DIR: the path contains another setting, probably because a line \
+                 break is missing{STATE_DIR_REMEDY}"
+            ));
         }
 
         let tokens = [("TICKETING_TOKEN", &self.token), ("TICKETING_PEER_TOKEN", &self.peer_token)];
@@ -77,5 +87,15 @@ mod tests {
             let start = format!(r"{}: the path /odd\r has invisible", variable.display());
             assert!(warnings.iter().any(|warning| warning.starts_with(&start)), "{start}");
         }
+    }
+
+    #[test]
+    fn a_state_directory_that_has_swallowed_the_next_line_gets_a_warning() {
+        let warnings = |path| Settings::parse_from(["server", "--state-dir", path]).warnings();
+        assert!(warnings("/TICKETING_DATA/slot=1").is_empty());
+
+        let warning = warnings("/dataTICKETING_TOKEN=s3cr3t").concat();
+        assert!(warning.contains("move that directory"), "{warning}");
+        assert!(!warning.contains("s3cr3t"), "{warning}");
     }
 }
