@@ -7,8 +7,9 @@ use super::marker::Marker;
 use super::record::{BLOCK_SIZE_BYTES, HEAD_SIZE_BYTES, Record};
 use super::simulated::{Directory, SimulatedFiles};
 use super::*;
+use crate::requests::Clients;
 use std::time::Duration;
-use ticketing_lock_core::lease_time;
+use ticketing_lock_core::{LockTable, lease_time};
 use ticketing_test_models::network::Random;
 
 const LOG: FileId = FileId::Log(Side::First);
@@ -52,6 +53,19 @@ fn leases_go_on_from_the_time_of_their_records() {
         let left = lease_time(8) - Duration::from_secs(RECORD_COUNT - 1);
         assert_eq!(resumed.replica.table().next_deadline(), Some(NOW.after(left)));
     }
+}
+
+#[test]
+fn the_wait_for_old_leases_is_not_reported_as_a_lock() {
+    let inheritance = Inheritance {
+        table: LockTable::new([7; 16], SETTINGS.table),
+        clients: Clients::default(),
+        token_floor: 1,
+        lease_time_left: Duration::from_secs(9),
+    };
+    let (files, _) = written(&[]);
+    let files = write_new_log(files, &SETTINGS, inheritance, NOW).expect("the disk works");
+    assert_eq!(finding(&files), Finding::Resumed { grant_count: 0 });
 }
 
 #[test]
