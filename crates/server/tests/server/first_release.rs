@@ -22,6 +22,12 @@ fn settings_and_their_tokens_are_read() {
 }
 
 #[test]
+fn a_rights_file_is_not_mistaken_for_a_server_that_needs_no_token() {
+    let settings = read(&["--listen", "0.0.0.0:0", "--rights-file", "rights"]);
+    assert!(matches!(settings.expect("valid flags").tokens(), Err(ConfigError::Value(_))));
+}
+
+#[test]
 fn former_names_do_their_work() {
     assert_eq!(hex(&[0x0a, 0xff]), "0aff");
     assert!(unix_milliseconds() < own_unix_millisecond());
