@@ -18,6 +18,7 @@ final class CertificateAdvice {
         if (!(failure.getCause() instanceof CertificateException refusal)) {
             return "";
         }
+
         for (Throwable cause = refusal; cause != null; cause = cause.getCause()) {
             if (cause instanceof CertificateExpiredException || cause instanceof CertificateNotYetValidException) {
                 return ": a certificate has expired or is not valid yet; renew it, or check this machine's clock"
@@ -28,6 +29,7 @@ final class CertificateAdvice {
                         + "put the authority that issued it in the CA file, and let the server send its whole chain";
             }
         }
+
         return WRONG_NAME.matcher(refusal.toString()).find()
                 ? ": the server's certificate is for another name; "
                         + "connect to a name in the certificate, or set the server name"

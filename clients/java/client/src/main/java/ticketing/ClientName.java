@@ -31,12 +31,14 @@ final class ClientName {
         if (given == null) {
             return DefaultName.OF_PROCESS;
         }
+
         // A huge text is refused without the work of cleaning it.
         String name = given.length() > Limits.SETTING_SIZE_BYTES_MAX ? given : Texts.cleaned(given);
         require(!name.isEmpty(), "it is empty");
         require(!name.contains("://"), "it looks like a URL, which may contain a token, and names are logged");
         require(StandardCharsets.UTF_8.newEncoder().canEncode(name), "it is not valid Unicode");
         require(name.getBytes(StandardCharsets.UTF_8).length <= Limits.CLIENT_NAME_SIZE_BYTES_MAX, "it is too long");
+
         return name.equalsIgnoreCase("off") ? null : name;
     }
 

@@ -47,6 +47,7 @@ final class Dialer {
     Socket dial() throws IOException, InterruptedException {
         InetAddress[] addresses = lookUp();
         int count = Math.min(addresses.length, Limits.ADDRESS_COUNT_MAX);
+
         BlockingQueue<Outcome> outcomes = new LinkedBlockingQueue<>();
         List<Socket> unused = new ArrayList<>();
         try {
@@ -57,6 +58,7 @@ final class Dialer {
                     unused.add(socket);
                     Threads.daemon(() -> outcomes.add(connect(socket, address)), "ticketing-connect").start();
                 }
+
                 Outcome outcome = outcomes.poll(Limits.ADDRESS_DELAY.toNanos(), TimeUnit.NANOSECONDS);
                 if (outcome != null && outcome.failure() == null) {
                     unused.remove(outcome.socket());
@@ -78,6 +80,7 @@ final class Dialer {
             Threads.daemon(next, "ticketing-look-up").start();
             lookUp = next;
         }
+
         try {
             InetAddress[] addresses = lookUp.get(lookUpLimit.toNanos(), TimeUnit.NANOSECONDS);
             lookUp = null;

@@ -20,6 +20,7 @@ final class Environment {
         Target url = environment.value(URL, Url::parse);
         Target target = (url == null ? new Target() : url)
                 .and(environment.others(), part -> both(URL, part.variable(), "contradict each other"));
+
         if (target.serverName != null && (target.tls == null || target.tls == Target.Tls.OFF)) {
             throw new Url(Part.TLS_SERVER_NAME.variable())
                     .fault("it needs TLS; set TICKETING_TLS or TICKETING_TLS_CA, or remove it");
@@ -36,6 +37,7 @@ final class Environment {
         target.tls = setting(Part.TLS, Environment::tls);
         target.ca = value(Part.TLS_CA.variable(), (parser, path) -> path);
         target.serverName = setting(Part.TLS_SERVER_NAME, (parser, name) -> name);
+
         if (target.token != null && target.tokenFile != null) {
             throw both(Part.TOKEN.variable(), Part.TOKEN_FILE.variable(), "are both set");
         }
@@ -45,6 +47,7 @@ final class Environment {
             }
             target.tls = Target.Tls.CA;
         }
+
         return target;
     }
 
@@ -60,10 +63,12 @@ final class Environment {
         if (text == null) {
             return null;
         }
+
         parser.checkSize(text);
         if (!name.equals(URL) && !name.equals(Part.TOKEN.variable()) && text.contains("://")) {
             throw parser.fault("it is a URL; set " + URL + " instead");
         }
+
         return parse.apply(parser, filled(parser, text));
     }
 

@@ -106,6 +106,7 @@ final class Holds {
                 cancelRenewal();
                 renewal = next;
             }
+
             CompletableFuture<ReleaseOutcome> handled =
                     next.result.whenComplete((outcome, failure) -> ended(next, begun, outcome));
             next.step();
@@ -118,6 +119,7 @@ final class Holds {
                 if (stopped || ended != renewal) {
                     return;
                 }
+
                 boolean needsAnother = outcome == ReleaseOutcome.RELEASED && grant.renewed(begun);
                 confirmed.complete(outcome == ReleaseOutcome.RELEASED);
                 if (needsAnother) {
@@ -125,8 +127,10 @@ final class Holds {
                     timer = timers.after(due - System.nanoTime(), this::next);
                     return;
                 }
+
                 stop();
             }
+
             if (outcome == ReleaseOutcome.NOT_HELD && !ended.first) {
                 grant.lose();
             }

@@ -64,6 +64,7 @@ final class Line {
         if (places.isEmpty() || current.get() == null) {
             return;
         }
+
         long dueAt = places.first().dueAt();
         if (timer != null) {
             if (timerAt <= dueAt) {
@@ -71,6 +72,7 @@ final class Line {
             }
             timer.cancel();
         }
+
         timerAt = dueAt;
         timer = timers.after(dueAt - now(), this::sendDue);
     }
@@ -90,11 +92,13 @@ final class Line {
             timer = null;
             sending = true;
             connection = current.get();
+
             long now = now();
             while (connection != null && !places.isEmpty() && places.first().dueAt() <= now) {
                 due.add(places.pollFirst());
             }
         }
+
         try {
             due.sort(Comparator.comparingLong(Place::number));
             due.forEach(place -> place.send().accept(connection));

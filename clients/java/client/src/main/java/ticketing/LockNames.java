@@ -31,6 +31,7 @@ public final class LockNames {
         if (Objects.requireNonNull(name, "name").isEmpty()) {
             throw new TicketingException.InvalidInput("the lock's name is empty; give it one");
         }
+
         String escaped = name.replace("%", "%25")
                 .replace(" ", "%20")
                 .replace("\n", "%0A")
@@ -40,6 +41,7 @@ public final class LockNames {
         if (bytes.length <= KEY_SIZE_BYTES_MAX) {
             return escaped;
         }
+
         int size = BEGINNING_SIZE_BYTES_MAX;
         // The cut must not fall inside a character.
         while ((bytes[size] & 0xc0) == 0x80) {

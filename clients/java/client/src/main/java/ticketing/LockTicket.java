@@ -82,11 +82,13 @@ public interface LockTicket extends AutoCloseable {
     @Override
     default void close() {
         boolean late = remaining().isZero() && !leaseEnd().isCancelled();
+
         try {
             release();
         } catch (TicketingException unconfirmed) {
             // The lock ends with its lease.
         }
+
         if (late) {
             throw new TicketingException.LeaseEnded();
         }

@@ -41,6 +41,7 @@ final class LongGrant extends Grant {
         if (lease == null) {
             return super.validBefore();
         }
+
         long leaseEnd = lease.validBefore();
         long holdEnd = bound.validBefore();
         return leaseEnd - holdEnd < 0 ? leaseEnd : holdEnd;
@@ -59,6 +60,7 @@ final class LongGrant extends Grant {
         } else if (left() <= 0) {
             return false;
         }
+
         lease = until(begun.at() + leaseNanos, begun.wallLead());
         return begun.at() + leaseNanos - bound.validBefore() < 0;
     }

@@ -39,6 +39,7 @@ final class NameConstraints {
         if (extension == null) {
             return constraints;
         }
+
         try {
             // An octet string wraps the sequence.
             for (Element subtrees : Element.read(ByteBuffer.wrap(extension)).first().parts()) {
@@ -48,6 +49,7 @@ final class NameConstraints {
         } catch (BufferUnderflowException damaged) {
             throw new CertificateException("its nameConstraints are damaged", damaged);
         }
+
         return constraints;
     }
 
@@ -56,6 +58,7 @@ final class NameConstraints {
         if (!server.isAddress()) {
             checkHost(server.name());
         }
+
         Collection<List<?>> names = Objects.requireNonNullElse(certificate.getSubjectAlternativeNames(), List.of());
         for (List<?> name : names) {
             if (name.get(0).equals(DNS_NAME)) {
@@ -112,6 +115,7 @@ final class NameConstraints {
 
         static Element read(ByteBuffer input) {
             int tagNumber = input.get() & TAG_NUMBER_BITS;
+
             int first = Byte.toUnsignedInt(input.get());
             long length = first < LONG_FORM ? first : 0;
             for (int left = first - LONG_FORM; left > 0 && length <= input.remaining(); left--) {
@@ -120,6 +124,7 @@ final class NameConstraints {
             if (length > input.remaining()) {
                 throw new BufferUnderflowException();
             }
+
             byte[] content = new byte[(int) length];
             input.get(content);
             return new Element(tagNumber, content);

@@ -27,6 +27,7 @@ final class Slots {
                 holders[other] = null;
             }
         }
+
         if (admitted.contains(holders[slot])) {
             throw new ConnectionFault("handshake: " + connection.endpoint() + " and " + holders[slot].endpoint()
                     + " both have slot " + slot + "; give the address of each node once");
@@ -64,12 +65,14 @@ final class Slots {
         if (holder != null && holder.usable()) {
             return null;
         }
+
         List<Connection> candidates = holder != null
                 ? List.of(holder)
                 : connections.stream().filter(connection -> !connection.usable()).toList();
         if (candidates.isEmpty()) {
             return null;
         }
+
         return "the leader (slot " + slot + ") at "
                 + candidates.stream().map(one -> one.endpoint().toString()).collect(Collectors.joining(" or "))
                 + " cannot be reached: "

@@ -63,6 +63,7 @@ final class Target {
         if (other.serverName != null && tls == Tls.OFF) {
             throw conflict.of(Part.TLS_SERVER_NAME);
         }
+
         Target both = new Target();
         both.endpoints = agreed(endpoints, other.endpoints, Target::areSame, Part.ADDRESSES, conflict);
         both.fingerprint = agreed(fingerprint, other.fingerprint, Objects::equals, Part.FINGERPRINT, conflict);

@@ -34,6 +34,7 @@ record Trust(List<X509Certificate> certificates) {
         if (certificates.isEmpty() || certificates.contains(chain.get(0))) {
             return;
         }
+
         List<X509Certificate> untried = new ArrayList<>(certificates);
         String refusal = null;
         CertificateException expiry = null;
@@ -45,6 +46,7 @@ record Trust(List<X509Certificate> certificates) {
                 refusal = refusal != null ? refusal : none.getMessage();
                 break;
             }
+
             X509Certificate authority = path.getTrustAnchor().getTrustedCert();
             try {
                 checkPath(authority, path.getCertPath().getCertificates(), server);
@@ -56,6 +58,7 @@ record Trust(List<X509Certificate> certificates) {
                 untried.remove(authority);
             }
         }
+
         var failure = new SSLHandshakeException("the server's certificate is not trusted: " + refusal
                 + "; issue it with an authority that may, and trust that one");
         // CertificateAdvice chooses its remedy by the cause.
@@ -67,11 +70,13 @@ record Trust(List<X509Certificate> certificates) {
             throws GeneralSecurityException {
         X509CertSelector target = new X509CertSelector();
         target.setCertificate((X509Certificate) chain.get(0));
+
         PKIXBuilderParameters search = new PKIXBuilderParameters(
                 trusted.stream().map(each -> new TrustAnchor(each, null)).collect(Collectors.toSet()), target);
         search.addCertStore(CertStore.getInstance("Collection", new CollectionCertStoreParameters(chain)));
         search.setMaxPathLength(ANY_LENGTH);
         search.setRevocationEnabled(false);
+
         return (PKIXCertPathBuilderResult) CertPathBuilder.getInstance("PKIX").build(search);
     }
 
@@ -83,6 +88,7 @@ record Trust(List<X509Certificate> certificates) {
         }
         authority.checkValidity();
         ServerIdentity.checkPurpose(authority);
+
         int depth = 0;
         for (Certificate each : path.subList(1, path.size())) {
             X509Certificate intermediate = (X509Certificate) each;
@@ -93,6 +99,7 @@ record Trust(List<X509Certificate> certificates) {
         if (authority.getBasicConstraints() >= 0 && depth > authority.getBasicConstraints()) {
             throw new CertificateException("the chain is longer than its pathlen allows");
         }
+
         NameConstraints.of(authority).check((X509Certificate) path.get(0), server);
     }
 

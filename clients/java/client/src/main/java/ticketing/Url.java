@@ -64,6 +64,7 @@ final class Url {
         if (url.group("path").length() > 1) {
             throw fault("it has a path; remove that, and write a / in the token as %2F");
         }
+
         Target target = new Target();
         String authority = url.group("authority");
         int at = authority.lastIndexOf('@');
@@ -73,6 +74,7 @@ final class Url {
         if (at > 0) {
             target.token = token(decoded(authority.substring(0, at), "the token"));
         }
+
         target.endpoints = endpoints(authority.substring(at + 1));
         take(parameters(url.group("query")), !url.group("tls").isEmpty(), target);
         return target;
@@ -92,6 +94,7 @@ final class Url {
         if (list.contains(";")) {
             throw fault(Endpoint.SEMICOLON_FAULT);
         }
+
         List<Endpoint> endpoints =
                 Arrays.stream(list.split(",", -1)).map(Texts::withoutOuterBlanks).map(this::endpoint).toList();
         if (!List.of(1, 3, 5).contains(endpoints.size())) {
@@ -120,12 +123,14 @@ final class Url {
                 throw fault("server_name is blank or has a blank; give the name in the server's certificate");
             }
         }
+
         if (!hasTls && (target.ca != null || target.serverName != null)) {
             throw fault("ca and server_name need TLS; begin it with ticketings://, or remove them");
         }
         if (target.token != null && target.tokenFile != null) {
             throw fault("it has a token and token_file; remove one");
         }
+
         target.tls = !hasTls ? Target.Tls.OFF : target.ca == null ? Target.Tls.VERIFIED : Target.Tls.CA;
         if (parameters.containsKey("fingerprint")) {
             target.fingerprint = fingerprint(Texts.cleaned(parameters.get("fingerprint")));
@@ -137,6 +142,7 @@ final class Url {
         if (bracketed.matches() && isIpv6(bracketed.group(1))) {
             return new Endpoint(bracketed.group(1), port(bracketed.group(2)));
         }
+
         String[] parts = address.split(":", -1);
         if (parts.length > 2 || address.contains("[") || address.contains("]")) {
             throw fault("a host is invalid; write an IPv6 address, and nothing else, in brackets, as [::1]:5225");
@@ -173,8 +179,10 @@ final class Url {
             if (parts.length == 1 || parts[1].isEmpty()) {
                 throw fault("the parameter " + name + " is empty; give it a value, or remove it");
             }
+
             parameters.put(name, decoded(parts[1], "the parameter " + name));
         }
+
         return parameters;
     }
 
@@ -186,6 +194,7 @@ final class Url {
                 byte next = in.get();
                 out.put(next == '%' ? (byte) (digit(in, part) << 4 | digit(in, part)) : next);
             }
+
             String result = StandardCharsets.UTF_8.newDecoder().decode(out.flip()).toString();
             if (result.indexOf(0) < 0) {
                 return result;
@@ -193,6 +202,7 @@ final class Url {
         } catch (CharacterCodingException malformed) {
             // It gets the same error as a zero.
         }
+
         throw fault(part + " must be UTF-8 without a zero; check its escapes");
     }
 

@@ -34,9 +34,11 @@ final class WaitWarnings {
         if (pauses || now - takenAt < delayNanos) {
             return;
         }
+
         String warning = "still waiting for " + Keys.quoted(keys.subList(0, 1))
                 + ", but no server has taken the request for " + TimeUnit.NANOSECONDS.toSeconds(now - takenAt) + " s: "
                 + Keys.escaped(cause.get().getMessage());
+
         warnedAt = now;
         writer = Threads.daemon(() -> log.accept(warning), "ticketing-warning");
         try {

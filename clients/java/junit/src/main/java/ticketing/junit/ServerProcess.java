@@ -40,6 +40,7 @@ final class ServerProcess {
                             + "or name it with ServerOptions.withProgram",
                     cause);
         }
+
         inBackground(this::readOutput);
         inBackground(this::readLog);
     }
@@ -59,6 +60,7 @@ final class ServerProcess {
         } catch (ExecutionException impossible) {
             throw new AssertionError(impossible);
         }
+
         stop();
         logEnd.completeOnTimeout(null, LAST_OUTPUT_TIME_MAX.toMillis(), TimeUnit.MILLISECONDS).join();
         throw new IllegalStateException(
@@ -72,10 +74,12 @@ final class ServerProcess {
         } catch (IOException ended) {
             // The program no longer reads it.
         }
+
         // Unlike the process, its handle leaves the pipes open. On Windows it could only kill.
         if (process.supportsNormalTermination()) {
             process.toHandle().destroy();
         }
+
         if (process.onExit().completeOnTimeout(null, STOP_TIME_MAX.toMillis(), TimeUnit.MILLISECONDS).join() == null) {
             process.toHandle().destroyForcibly();
             process.onExit().join();

@@ -67,16 +67,19 @@ final class Marker {
         long lease = Math.max(LEASE_SECONDS_MIN, Math.min(seconds, LEASE_SECONDS_MAX));
         AcquireOptions plain = AcquireOptions.of(Duration.ZERO, Duration.ofSeconds(lease));
         AcquireOptions options = seconds > lease ? plain.withHoldMax(Duration.ofSeconds(seconds)) : plain;
+
         long begunAt = System.nanoTime();
         Ticket taken = Turns.acquire(broker, key, Times.TURN_WAIT_MAX, true, () -> options);
         if (seconds <= 0) {
             Run.release(taken);
             return;
         }
+
         ticket = taken;
         plannedEnd = begunAt + minimum.toNanos();
         marginNanos = TimeUnit.SECONDS.toNanos(lease) / MARGINS_PER_LEASE;
         timer = Times.after(minimum, taken::abandon);
+
         taken.leaseEnd().thenRun(() -> {
             if (taken.validBeforeNanoTime() - begunAt < minimum.toNanos()) {
                 Run.report(taken, "was lost before lockAtLeastFor had passed, so the job may run again too early");

@@ -67,17 +67,20 @@ public final class TicketingLockProvider implements ExtensibleLockProvider {
         String name = configuration.getName();
         Duration asked = Times.wholeSeconds(configuration.getLockAtMostFor());
         Duration bound = asked.compareTo(holdMax) > 0 ? asked : holdMax;
+
         Ticket ticket = null;
         try {
             String key = LockNames.key(prefix + name);
             long begunAt = System.nanoTime();
             ticket = Turns.acquire(broker, key, Times.TURN_WAIT_MAX, true, () -> options.withHoldMax(bound));
+
             Marker marker = new Marker(broker, key);
             marker.set(configuration.getLockAtLeastFor());
             // The marker may have waited for its turn or for a server.
             if (ticket.remaining().isZero()) {
                 throw new TicketingException.InsufficientLease();
             }
+
             Run run = new Run(ticket, marker, begunAt + bound.toNanos(), ended -> runs.remove(name, ended));
             runs.put(name, run);
             return Optional.of(run.begin(configuration.getLockAtMostFor()));

@@ -38,6 +38,7 @@ final class Acquirer {
     Ticket acquireUninterruptibly(String key, long waitNanos, boolean isUrgent) {
         long begunAt = System.nanoTime();
         boolean interrupted = Thread.interrupted();
+
         try {
             while (true) {
                 try {
@@ -74,6 +75,7 @@ final class Acquirer {
                 throw new CannotAcquireLockException(message, failure);
             }
         } while (left(waitNanos, begunAt) > 0);
+
         return null;
     }
 

@@ -42,12 +42,14 @@ final class Holding {
     static Holding begin(Ticket ticket, Duration lease, Duration holdMax, Duration ttl) {
         Holding holding = new Holding(ticket, ticket.validBeforeNanoTime() + holdMax.minus(lease).toNanos());
         holding.limit(ttl);
+
         holding.bound.completeOnTimeout(null, holding.holdEnd - System.nanoTime(), TimeUnit.NANOSECONDS)
                 .thenRun(() -> holding.end(ENDED));
         ticket.leaseEnd().thenRun(() -> {
             holding.end(ENDED);
             holding.freeKey();
         });
+
         return holding;
     }
 
@@ -113,6 +115,7 @@ final class Holding {
             freeKey();
             return false;
         }
+
         boolean interrupted = Thread.interrupted();
         try {
             ticket.release();
@@ -123,6 +126,7 @@ final class Holding {
                 Thread.currentThread().interrupt();
             }
         }
+
         if (ticket.isLost()) {
             Log.write(System.Logger.Level.ERROR, ticket + " was no longer held when its release arrived");
             return false;
@@ -135,6 +139,7 @@ final class Holding {
             // It has just run out.
             end("has reached its time to live");
         }
+
         timer = ttl == null ? null : new CompletableFuture<>();
         if (timer != null) {
             timerEnd = System.nanoTime() + ttl.toNanos();

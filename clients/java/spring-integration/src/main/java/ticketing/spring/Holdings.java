@@ -39,6 +39,7 @@ final class Holdings {
     Holdings(Broker broker, Duration lease, Duration holdMax, Duration waitMax) {
         // Checks the times.
         AcquireOptions.of(Duration.ZERO, lease).withHoldMax(holdMax);
+
         this.lease = lease;
         this.holdMax = holdMax;
         this.keyHoldMax = Collections.min(List.of(holdMax.plus(lease), HOLD_MAX));
@@ -61,6 +62,7 @@ final class Holdings {
         if (Thread.interrupted()) {
             throw new InterruptedException();
         }
+
         try {
             return enter(key, waitNanos, ttl, true);
         } catch (TicketingException.Cancelled cancelled) {
@@ -75,6 +77,7 @@ final class Holdings {
             throw new IllegalArgumentException(
                     "time to live " + ttl + ": it must be above 0, and at most the registry's holdMax of " + holdMax);
         }
+
         Holding holding = ofThread.get().get(key);
         if (holding != null && holding.isHeld()) {
             holding.reenter(renewsByItself ? null : ttl);
@@ -85,11 +88,13 @@ final class Holdings {
             holding.refuse();
             throw ended(key);
         }
+
         Holding left = outgoing.get();
         if (left != null && left.hasKey(key)) {
             outgoing.remove();
             left.freeKey();
         }
+
         long wait = Math.max(0, waitNanos);
         boolean isUrgent = wait == 0 || !ofThread.get().isEmpty();
         Ticket ticket = interruptible
@@ -107,10 +112,12 @@ final class Holdings {
         if (holding.leave() > 0) {
             return;
         }
+
         ofThread.get().remove(key);
         if (holding.wasRefused()) {
             outgoing.set(holding);
         }
+
         if (!holding.release()) {
             throw ended(key);
         }
