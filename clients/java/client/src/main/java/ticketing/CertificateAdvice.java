@@ -8,12 +8,12 @@ import java.util.regex.Pattern;
 
 /** Says what to do about a refused certificate, because Java's own messages have no remedy. */
 final class CertificateAdvice {
-    /** Java has no class of exception for a wrong name. */
+    /** Matches the messages for a host name mismatch, for which Java has no separate exception class. */
     private static final Pattern WRONG_NAME = Pattern.compile("No subject alternative|No name matching|subjectAltName");
 
     private CertificateAdvice() {}
 
-    /** The text that follows the description of a failure. It is empty unless a certificate was refused. */
+    /** Returns the advice to append to a failure's message, or an empty string if it isn't a certificate error. */
     static String after(Throwable failure) {
         if (!(failure.getCause() instanceof CertificateException refusal)) {
             return "";

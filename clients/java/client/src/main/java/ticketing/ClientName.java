@@ -3,13 +3,13 @@ package ticketing;
 import java.nio.charset.StandardCharsets;
 import java.util.Map;
 
-/** The name that a broker tells its servers. BEHAVIOUR.md, "Client name". */
+/** The name by which a broker identifies itself to its servers. See "Client name" in BEHAVIOUR.md. */
 final class ClientName {
     private static final String VARIABLE = "TICKETING_CLIENT_NAME";
 
-    /** How errors name the setting. */
+    /** The option or environment variable that supplied the name, for error messages. */
     private final String source;
-    /** {@code null} for the default. */
+    /** The name that the user configured, or {@code null} to use the default name. */
     private final String given;
 
     private ClientName(String source, String given) {
@@ -21,7 +21,7 @@ final class ClientName {
         return new ClientName("withClientName", name);
     }
 
-    /** The variable is not checked yet, because an option may still replace it. */
+    /** Reads {@code TICKETING_CLIENT_NAME} without validating it, because an option may still override it. */
     static ClientName ofVariables(Map<String, String> variables) {
         return new ClientName(VARIABLE, variables.getOrDefault(VARIABLE, System.getenv(VARIABLE)));
     }
@@ -32,7 +32,7 @@ final class ClientName {
             return DefaultName.OF_PROCESS;
         }
 
-        // A huge text is refused without the work of cleaning it.
+        // Don't spend time cleaning a huge value, which will be rejected below anyway.
         String name = given.length() > Limits.SETTING_SIZE_BYTES_MAX ? given : Texts.cleaned(given);
         require(!name.isEmpty(), "it is empty");
         require(!name.contains("://"), "it looks like a URL, which may contain a token, and names are logged");

@@ -10,9 +10,11 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.function.Supplier;
 
-/** The name of a client that was given none: {@code host/pid/program}. */
+/** Builds the default client name, {@code host/pid/program}. */
 final class DefaultName {
-    /** The package of the main class that runs {@code java Job.java}. The source file is its first argument. */
+    /**
+     * The package of the JDK's launcher for {@code java Job.java}. The launcher's first argument is the source file.
+     */
     private static final String SOURCE_LAUNCHER = "jdk.compiler/com.sun.tools.javac.launcher.";
 
     static final String OF_PROCESS = of(
@@ -32,7 +34,7 @@ final class DefaultName {
         String[] words = command.split(" ", 3);
         String path = words[0];
         if ((command + " ").startsWith(classPath + " ")) {
-            // With -jar, the class path is the JAR. Nothing else tells where a path with spaces ends.
+            // With -jar, the class path is the JAR's path. That shows where the path ends, even if it has spaces.
             path = classPath;
         } else if (command.startsWith(SOURCE_LAUNCHER) && words.length > 1) {
             path = words[1];
@@ -40,7 +42,7 @@ final class DefaultName {
         return new File(path).getName();
     }
 
-    /** Java's own {@code InetAddress.getLocalHost} asks the name servers, so it can hang. */
+    /** Returns the host name, or {@code null}. Avoids {@code InetAddress.getLocalHost}, which can hang on DNS. */
     private static String host() {
         try {
             return Files.readString(Path.of("/proc/sys/kernel/hostname")).strip();

@@ -15,16 +15,16 @@ import java.util.concurrent.LinkedBlockingQueue;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
 
-/** Opens the TCP connections to one endpoint, for one thread. An interrupt ends each step at once. */
+/** Opens TCP connections to one endpoint. Only one thread may dial, and interrupting it aborts the attempt. */
 final class Dialer {
-    /** The end of an attempt. The failure is {@code null} if the socket is connected. */
+    /** The result of connecting to one address. {@code failure} is {@code null} if the socket is connected. */
     private record Outcome(Socket socket, IOException failure) {}
 
     private final Endpoint endpoint;
     private final Callable<InetAddress[]> resolver;
     private final Duration lookUpLimit;
 
-    /** The look-up whose result has not been taken. One that is too slow serves the next attempt. */
+    /** The DNS lookup whose result hasn't been used yet. A lookup that times out is kept for the next attempt. */
     private volatile FutureTask<InetAddress[]> lookUp;
 
     Dialer(Endpoint endpoint) {
@@ -37,13 +37,13 @@ final class Dialer {
         this.lookUpLimit = lookUpLimit;
     }
 
-    /** Whether the look-up of a name is under way. Any thread may ask. */
+    /** Whether a DNS lookup is in progress. Safe to call from any thread. */
     boolean looksUp() {
         FutureTask<InetAddress[]> current = lookUp;
         return current != null && !current.isDone() && !endpoint.isNumeric();
     }
 
-    /** Returns a socket to the address of the host that accepts first. */
+    /** Tries the host's addresses with staggered starts, and returns the first socket that connects. */
     Socket dial() throws IOException, InterruptedException {
         InetAddress[] addresses = lookUp();
         int count = Math.min(addresses.length, Limits.ADDRESS_COUNT_MAX);
@@ -73,7 +73,7 @@ final class Dialer {
         }
     }
 
-    /** A look-up cannot be interrupted, so it has a thread that closing does not wait for. */
+    /** Resolves the host on a separate thread, because a DNS lookup can't be interrupted when the broker closes. */
     private InetAddress[] lookUp() throws IOException, InterruptedException {
         if (lookUp == null) {
             FutureTask<InetAddress[]> next = new FutureTask<>(resolver);

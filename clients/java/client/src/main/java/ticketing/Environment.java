@@ -5,7 +5,7 @@ import java.util.Map;
 import java.util.function.BiFunction;
 import ticketing.Target.Part;
 
-/** Reads {@code TICKETING_URL} and the other variables of the command line. */
+/** Reads {@code TICKETING_URL} and the other environment variables that configure a connection. */
 final class Environment {
     private static final String URL = "TICKETING_URL";
 
@@ -51,12 +51,12 @@ final class Environment {
         return target;
     }
 
-    /** Reads a variable that is neither a token nor a path. */
+    /** Parses a variable after removing the blanks and quotes around it. Not for tokens or paths, which keep them. */
     private <T> T setting(Part part, BiFunction<Url, String, T> parse) {
         return value(part.variable(), (parser, text) -> parse.apply(parser, filled(parser, Texts.cleaned(text))));
     }
 
-    /** Returns {@code null} if the variable is not set. */
+    /** Parses an environment variable, or returns {@code null} if it isn't set. */
     private <T> T value(String name, BiFunction<Url, String, T> parse) {
         Url parser = new Url(name);
         String text = variables.get(name);

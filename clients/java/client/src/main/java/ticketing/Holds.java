@@ -5,9 +5,9 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.Semaphore;
 
-/** The long holds of a broker. They do not refer to their tickets, so the garbage collector still finds those. */
+/** Renews a broker's long holds. It keeps no reference to tickets, so a dropped ticket can be garbage-collected. */
 final class Holds {
-    /** A renewal never goes on in the background. */
+    /** Has no permits for background retries, so that a renewal isn't retried after its deadline. */
     private static final Semaphore NO_PERMITS = new Semaphore(0);
 
     private final Router router;
@@ -21,12 +21,12 @@ final class Holds {
         this.timers = timers;
     }
 
-    /** Adds a hold, which can be stopped from now on. It sends nothing before {@link Hold#begin()}. */
+    /** Registers a hold, so that it can be stopped. No renewal is sent until {@link Hold#begin()} is called. */
     Hold add(LongGrant grant) {
         Hold hold = new Hold(grant);
         running.put(grant, hold);
         if (closed) {
-            // close() may have stopped the others before this one was added.
+            // A concurrent close() may have missed this hold.
             hold.stop();
         }
         return hold;
@@ -54,7 +54,7 @@ final class Holds {
         running.values().forEach(Hold::stop);
     }
 
-    /** The renewals of one grant, one at a time. */
+    /** Sends the renewals of one grant, one at a time. */
     final class Hold {
         private final LongGrant grant;
 
@@ -69,14 +69,17 @@ final class Holds {
             this.grant = grant;
         }
 
-        /** Sends the first renewal. The future tells its answer; it may never complete if the hold is stopped. */
+        /** Sends the first renewal, and returns its outcome. The future may never complete if the hold is stopped. */
         CompletableFuture<ReleaseOutcome> begin() {
             LongGrant.Moment begun = grant.now();
             long deadline = begun.at() + Limits.RELEASE_WINDOW.toNanos();
             return send(new Renewal(RequestKind.FIRST_RESTART, deadline), begun);
         }
 
-        /** Replaces a renewal that is under way, because its lease would count from before this call. */
+        /**
+         * Sends a renewal, waits, and returns whether it was confirmed. Any renewal in progress is replaced, because
+         * its lease would count from before this call.
+         */
         private boolean renewNow() {
             Blocking blocking = new Blocking();
             CompletableFuture<Boolean> answer;
@@ -113,7 +116,7 @@ final class Holds {
             return handled;
         }
 
-        /** The outcome is {@code null} after a failure. */
+        /** Schedules the next renewal or stops the hold. {@code outcome} is {@code null} after an exception. */
         private void ended(Renewal ended, LongGrant.Moment begun, ReleaseOutcome outcome) {
             synchronized (this) {
                 if (stopped || ended != renewal) {
@@ -154,7 +157,7 @@ final class Holds {
             }
         }
 
-        /** It is sent like a release, and {@code RELEASED} confirms it. */
+        /** A renewal is sent and retried like a release. The outcome {@code RELEASED} means that it succeeded. */
         private final class Renewal extends Release {
             private final boolean first;
 
@@ -163,7 +166,9 @@ final class Holds {
                 this.first = kind == RequestKind.FIRST_RESTART;
             }
 
-            /** A suspension moves the end of the lease. */
+            /**
+             * Renewals after the first are retried until the lease ends. That time moves if the machine is suspended.
+             */
             @Override
             long deadline() {
                 return first ? super.deadline() : grant.validBefore();

@@ -39,7 +39,7 @@ final class LeaseWatcher {
 
     LeaseWatcher(Executor callbacks) {
         this.callbacks = callbacks;
-        // By the time a lock is held, the process may have run out of threads.
+        // Start the thread now, because the process may have run out of threads by the time it holds a lock.
         timer.prestartCoreThread();
     }
 
@@ -52,12 +52,12 @@ final class LeaseWatcher {
         }
     }
 
-    /** Passes a notice from the timer's thread to the callback executor. */
+    /** Passes a lease-end notice to the callback executor. Call this on the timer's thread. */
     void deliver(Runnable notice) {
         Thread watching = Thread.currentThread();
         callbacks.execute(() -> {
             if (Thread.currentThread() == watching) {
-                // The executor has handed the task back, and a slow action here would delay all other holders.
+                // The executor ran the task on the timer's thread, where a slow action would delay other holders.
                 deliverOnSpareThread(notice);
             } else {
                 notice.run();

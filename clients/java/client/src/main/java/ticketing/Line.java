@@ -8,9 +8,9 @@ import java.util.concurrent.atomic.AtomicLong;
 import java.util.function.Consumer;
 import java.util.function.Supplier;
 
-/** The acquires that wait for a connection or for the end of a pause. They are sent in the order of their calls. */
+/** Queues the acquires that are waiting for a connection or a retry. Those that are due are sent in call order. */
 final class Line {
-    /** A waiting call. It is due at so many nanoseconds after the origin. */
+    /** A queued acquire. {@code dueAt} is when to send it, in nanoseconds since {@link #origin}. */
     record Place(long dueAt, long number, Consumer<Connection> send) {}
 
     private final Timers timers;
@@ -25,21 +25,21 @@ final class Line {
     private Timers.Timer timer;
     private long timerAt;
 
-    /** Whether calls wait or are being sent. Written under this object's lock. */
+    /** Whether any acquire is queued or is being sent from the queue. Written under this object's lock. */
     private volatile boolean occupied;
 
-    /** {@code current} gives the connection for acquires, or {@code null}. */
+    /** {@code current} supplies the connection to send acquires on, or {@code null} if none is usable. */
     Line(Timers timers, Supplier<Connection> current) {
         this.timers = timers;
         this.current = current;
     }
 
-    /** Numbers a call that begins. */
+    /** Returns the sequence number for a new acquire. */
     long nextNumber() {
         return lastNumber.incrementAndGet();
     }
 
-    /** The connection for a new call, or {@code null} if the call has to {@link #join}. */
+    /** Returns the connection on which a new acquire can be sent at once, or {@code null} if it must {@link #join}. */
     Connection bypass() {
         return occupied ? null : current.get();
     }
@@ -59,7 +59,7 @@ final class Line {
         occupied = sending || !places.isEmpty();
     }
 
-    /** Sees to it that the next call is sent when it is due. To be called when the connection for acquires changes. */
+    /** Sets the timer for the next acquire that is due. Call this whenever the connection for acquires changes. */
     synchronized void wake() {
         if (places.isEmpty() || current.get() == null) {
             return;
@@ -84,7 +84,7 @@ final class Line {
         return place;
     }
 
-    /** Only the timers' thread runs this. All calls take one connection, because two would not keep their order. */
+    /** Sends the acquires that are due, all on one connection to keep their order. Runs on the timer thread. */
     private void sendDue() {
         List<Place> due = new ArrayList<>();
         Connection connection;

@@ -6,24 +6,24 @@ import java.security.NoSuchAlgorithmException;
 import java.util.HexFormat;
 import java.util.Objects;
 
-/** Turns any name, such as a path or a URL, into a key, by the rule that the adapters of all languages share. */
+/** Turns any name, such as a path or a URL, into a valid key. The adapters in all languages use the same rule. */
 public final class LockNames {
-    /** Leaves room for the {@code #min} of a minimum hold's marker. */
+    /** Four bytes below the server's limit, so that the ShedLock adapter can append {@code #min}. */
     private static final int KEY_SIZE_BYTES_MAX = 124;
 
-    /** What a longer name keeps before {@code #} and its hash. */
+    /** How much of an overlong name is kept in front of the {@code #} and the hash. */
     private static final int BEGINNING_SIZE_BYTES_MAX = 59;
 
     private LockNames() {}
 
     /**
-     * The key for a name. Space, LF, CR, {@code %} and {@code #} become {@code %20}, {@code %0A}, {@code %0D}, {@code
-     * %25} and {@code %23}. A result of more than 124 bytes is cut to at most 59, and followed by {@code #} and the
-     * SHA-256 of the whole in hexadecimal digits.
+     * Converts a name to a key. Space, LF, CR, {@code %} and {@code #} become {@code %20}, {@code %0A}, {@code %0D},
+     * {@code %25} and {@code %23}. If the escaped name is longer than 124 bytes, it is cut to at most 59 bytes, and
+     * followed by {@code #} and the hexadecimal SHA-256 of the whole escaped name.
      *
      * <p>This changes some valid keys too, so all programs that use such a key must adopt the function together.
      *
-     * @param name any text. For the lock of an adapter, it begins with the adapter's prefix
+     * @param name any text. To get the key that an adapter uses, put the adapter's prefix in front
      * @return a key of at most 124 bytes
      * @throws TicketingException.InvalidInput if the name is empty or not valid Unicode
      */

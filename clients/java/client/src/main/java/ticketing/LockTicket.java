@@ -4,26 +4,28 @@ import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 
-/** What code needs of a {@link Ticket}, so that a fake {@link LockBroker} can return its own. */
+/** A lock that you have acquired. {@link Ticket} implements this interface, and so can a fake in your tests. */
 public interface LockTicket extends AutoCloseable {
     /**
-     * The keys.
+     * The keys that this ticket locks.
      *
-     * @return the keys, ascending bytewise
+     * @return the keys, sorted by their UTF-8 bytes
      */
     List<String> keys();
 
     /**
-     * The fencing token.
+     * The fencing token, which is higher for each new holder. Send it with every protected write, so that your database
+     * can refuse writes from a former holder.
      *
-     * @return an unsigned 64-bit number
+     * @return an unsigned 64-bit number; compare it with {@link Long#compareUnsigned(long, long)}
      */
     long token();
 
     /**
-     * The fencing domain of the token.
+     * Identifies the cluster that issued the fencing token. All single servers have equal domains, but you must not
+     * compare tokens from two of them.
      *
-     * @return the domain; by default that of a single server
+     * @return the domain. The default implementation returns a single server's domain
      */
     default Domain domain() {
         return Domain.of(null);
@@ -46,22 +48,23 @@ public interface LockTicket extends AutoCloseable {
     }
 
     /**
-     * Tells when the lease ends.
+     * Notifies you when the lease ends or a long hold is lost, so that you can stop your work.
      *
-     * @return a future that completes then. It is cancelled if the lock is released before
+     * @return a future that completes at that moment, or is cancelled if you release the lock first
      */
     CompletableFuture<Void> leaseEnd();
 
     /**
-     * Releases the lock and waits for the answer.
+     * Releases the lock, and waits up to 5 s for the server's answer.
      *
-     * @return the outcome
-     * @throws TicketingException if the release is not confirmed
+     * @return {@code RELEASED} if the server freed the lock, or {@code NOT_HELD} if the lock had already ended
+     * @throws TicketingException if the release is not confirmed. The lock then ends with its lease at the latest
      */
     ReleaseOutcome release();
 
     /**
-     * Releases the lock. By default, it calls {@link #release()} in this thread.
+     * Like {@link #release()}, but returns a future. {@link Ticket} doesn't block here, but the default implementation
+     * calls {@code release()} on the current thread.
      *
      * @return a future with the outcome, or with a {@link TicketingException}
      */
@@ -75,9 +78,17 @@ public interface LockTicket extends AutoCloseable {
     }
 
     /**
-     * Releases the lock at the end of a try-with-resources block. It does not throw if the release is not confirmed.
+     * Releases the lock at the end of a try-with-resources block. An unconfirmed release causes no exception.
      *
-     * @throws TicketingException.LeaseEnded if the lease had ended, and the lock was not released in time
+     * <pre>{@code
+     * AcquireOptions times = AcquireOptions.of(Duration.ofSeconds(5), Duration.ofSeconds(30));
+     * try (LockTicket ticket = broker.acquire("order-1234", times)) {
+     *     ship(ticket.token());
+     * }
+     * }</pre>
+     *
+     * @throws TicketingException.LeaseEnded if the lease ended before any release began, so another client may have
+     *     held the lock during your work
      */
     @Override
     default void close() {

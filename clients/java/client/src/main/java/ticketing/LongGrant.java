@@ -4,11 +4,11 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
 
 /**
- * A grant whose lease is renewed. The clock is read, compared with the end and the end moved under one lock, so an
- * end that a reader has seen never comes back.
+ * A grant whose lease is renewed. Checking the time left and extending the lease use the same lock, so a late renewal
+ * can't revive a lease that a caller has already seen end.
  */
 final class LongGrant extends Grant {
-    /** A time of {@link System#nanoTime()}, and the {@link WallClock#lead} then. */
+    /** A {@link System#nanoTime()} value, and the {@link WallClock#lead} at that moment. */
     record Moment(long at, long wallLead) {}
 
     private final WallClock wallClock;
@@ -16,7 +16,7 @@ final class LongGrant extends Grant {
     private final long holdNanos;
     private final CompletableFuture<Void> lost = new CompletableFuture<>();
 
-    // Guarded by this. Both are null until the first renewal is confirmed.
+    // The current lease and the holdMax limit. Guarded by this, and null until the first renewal is confirmed.
     private Grant lease;
     private Grant bound;
 
@@ -52,10 +52,13 @@ final class LongGrant extends Grant {
         return super.left();
     }
 
-    /** Counts the lease from the beginning of a confirmed renewal. Returns whether another one can move the end. */
+    /**
+     * Records a confirmed renewal, counting the new lease from {@code begun}. Returns false if further renewals are
+     * pointless, because the lease had already ended or now reaches {@code holdMax}.
+     */
     synchronized boolean renewed(Moment begun) {
         if (bound == null) {
-            // No work has begun, so it does not matter whether the lease of the grant has passed.
+            // The work only starts after this first renewal, so it doesn't matter if the original lease has run out.
             bound = until(begun.at() + holdNanos, begun.wallLead());
         } else if (left() <= 0) {
             return false;
@@ -65,7 +68,7 @@ final class LongGrant extends Grant {
         return begun.at() + leaseNanos - bound.validBefore() < 0;
     }
 
-    /** Ends the lease now, unless it has ended. */
+    /** Ends the lease now if it is still running, and runs the {@link #whenLost} actions. */
     void lose() {
         synchronized (this) {
             if (left() > 0) {

@@ -15,15 +15,15 @@ import java.util.Objects;
 import java.util.function.Predicate;
 
 /**
- * The host names and IP addresses that an authority may certify: RFC 5280, section 4.2.1.10. Java's own comparison
- * would refuse valid certificates, because it takes any common name for a host, and older versions misread
- * {@code .example}.
+ * The host names and IP addresses that a CA may certify (RFC 5280, section 4.2.1.10). Java's own check would reject
+ * valid certificates: it treats any common name as a host name, and older versions misread a constraint with a leading
+ * dot, such as {@code .example}.
  */
 final class NameConstraints {
     private static final String EXTENSION = "2.5.29.30";
-    /** The number of the tag around the permitted subtrees. */
+    /** The DER tag number of the permittedSubtrees field. */
     private static final int PERMITTED = 0;
-    /** The types of names, in subjectAltName and as numbers of tags. */
+    /** The GeneralName type of a DNS name. Java's subjectAltName list and the DER tags use the same numbers. */
     private static final int DNS_NAME = 2;
 
     private static final int IP_ADDRESS = 7;
@@ -41,7 +41,7 @@ final class NameConstraints {
         }
 
         try {
-            // An octet string wraps the sequence.
+            // Java returns the extension's SEQUENCE wrapped in an OCTET STRING.
             for (Element subtrees : Element.read(ByteBuffer.wrap(extension)).first().parts()) {
                 List<Element> bases = subtrees.tagNumber() == PERMITTED ? constraints.permitted : constraints.excluded;
                 subtrees.parts().forEach(subtree -> bases.add(subtree.first()));
@@ -53,7 +53,10 @@ final class NameConstraints {
         return constraints;
     }
 
-    /** Checks all names of the certificate, and the server name, which a wildcard or the common name may match. */
+    /**
+     * Checks the certificate's DNS names and IP addresses against the constraints. The server's host name is checked
+     * too, because it may have matched a wildcard or the common name.
+     */
     void check(X509Certificate certificate, ServerIdentity server) throws CertificateException {
         if (!server.isAddress()) {
             checkHost(server.name());
@@ -85,7 +88,7 @@ final class NameConstraints {
         }
     }
 
-    /** The network is an address, followed by its mask. */
+    /** {@code network} contains the bytes of an IP address, followed by those of its mask. */
     private static boolean isInNetwork(byte[] address, byte[] network) {
         boolean matches = network.length == 2 * address.length;
         for (int at = 0; matches && at < address.length; at++) {
@@ -94,7 +97,7 @@ final class NameConstraints {
         return matches;
     }
 
-    /** Without a permitted subtree of its type, a name is allowed unless it is excluded. */
+    /** Throws if the name is excluded, or if there are permitted subtrees of its type and none contains it. */
     private void check(int type, String name, Predicate<byte[]> isWithin) throws CertificateException {
         List<byte[]> allowed = bases(permitted, type);
         if (!allowed.isEmpty() && allowed.stream().noneMatch(isWithin)
@@ -107,10 +110,10 @@ final class NameConstraints {
         return subtrees.stream().filter(base -> base.tagNumber() == type).map(Element::content).toList();
     }
 
-    /** An element of DER. */
+    /** One tag-length-value element of DER-encoded data. */
     private record Element(int tagNumber, byte[] content) {
         private static final int TAG_NUMBER_BITS = 0x1f;
-        /** A first byte of a length with this bit tells how many bytes the length has. */
+        /** If this bit is set in the first length byte, the other bits say how many length bytes follow. */
         private static final int LONG_FORM = 0x80;
 
         static Element read(ByteBuffer input) {

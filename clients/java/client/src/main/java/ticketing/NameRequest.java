@@ -2,7 +2,7 @@ package ticketing;
 
 import java.nio.ByteBuffer;
 
-/** Tells the server the client's name. A session treats it like a note, whose answer nobody waits for. */
+/** Tells the server the client's name. Its kind is {@code NOTE}, so the session doesn't wait for an answer. */
 final class NameRequest extends Request {
     private final String name;
 
@@ -18,6 +18,6 @@ final class NameRequest extends Request {
 
     @Override
     protected void ended(End end, Reply reply) {
-        // A server that does not know names refuses the request, which does no harm.
+        // A server that doesn't support client names rejects the request, which does no harm.
     }
 }

@@ -4,17 +4,23 @@ import java.nio.ByteBuffer;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicLong;
 
-/** Makes the notes of a broker. A note tells when an acquire was first sent, so that it keeps its place in a queue. */
+/**
+ * Creates queue position hints (Note frames). A hint tells the server when an acquire was first sent, so that the
+ * acquire keeps its place in the queue when it is retried.
+ */
 final class Notes {
     private final long origin = System.nanoTime();
     private final AtomicLong lastFirst = new AtomicLong();
 
-    /** The time of a first sending, in microseconds. It is above 0, and above all that were returned before. */
+    /**
+     * Returns the timestamp for an acquire's first attempt, in microseconds. Timestamps are positive and strictly
+     * increasing.
+     */
     long first(long now) {
         return lastFirst.accumulateAndGet(micros(now), (last, time) -> Math.max(last + 1, time));
     }
 
-    /** The note for an acquire whose call got this value from {@link #first}. */
+    /** Creates the hint for an acquire, given the timestamp that {@link #first} returned for it. */
     Request note(long first) {
         return new Request(RequestKind.NOTE) {
             @Override
@@ -24,7 +30,7 @@ final class Notes {
 
             @Override
             protected void ended(End end, Reply reply) {
-                // The answer means nothing.
+                // The acquire proceeds whether or not the server accepted the hint.
             }
         };
     }

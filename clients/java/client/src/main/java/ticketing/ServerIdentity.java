@@ -8,10 +8,10 @@ import java.util.Locale;
 import javax.net.ssl.SSLHandshakeException;
 
 /**
- * The checks of a server's certificate that Java leaves out. It looks at neither dates nor purpose of a certificate
- * that is itself in the CA file, and refuses every name with an underscore without comparing it.
+ * Makes the checks of a server's certificate that Java omits. Java ignores the dates and purpose of a certificate that
+ * is itself in the CA file. It also rejects any host name with an underscore, so we match such names here.
  *
- * @param name in lower case, without a final dot
+ * @param name the expected host name or IP address, in lower case and without a trailing dot
  */
 record ServerIdentity(String name) {
     /** The type of a DNS name in subjectAltName. */
@@ -32,7 +32,7 @@ record ServerIdentity(String name) {
         return !name.contains("_");
     }
 
-    /** Java has verified the certificate's chain, and the client has sent nothing yet. */
+    /** Checks the server's certificate. Call this after the TLS handshake, and before sending any data. */
     void check(X509Certificate certificate) throws SSLHandshakeException {
         try {
             certificate.checkValidity();
@@ -60,7 +60,10 @@ record ServerIdentity(String name) {
                 .anyMatch(entry -> entry.get(0).equals(DNS_NAME) && matches((String) entry.get(1)));
     }
 
-    /** A wildcard stands for the whole first label, before at least two more. */
+    /**
+     * Whether a name from the certificate matches the server's name. A wildcard must be the whole first label, and at
+     * least two more labels must follow it.
+     */
     boolean matches(String certified) {
         String lower = certified.toLowerCase(Locale.ROOT);
         int dot = name.indexOf('.');

@@ -5,10 +5,13 @@ import java.util.List;
 import java.util.Set;
 import java.util.stream.Collectors;
 
-/** Which connection leads to which slot of a cluster. The hellos tell it. Guarded by the router's lock. */
+/** Maps a cluster's slots to connections, using the slot in each server's hello. Guarded by the router's lock. */
 final class Slots {
     private final List<Connection> connections;
-    /** The connection that had each slot last, or {@code null}. Before its first hello, each has its position. */
+    /**
+     * The connection that last claimed each slot, or {@code null}. Until the hellos arrive, we assume that the
+     * addresses were given in slot order.
+     */
     private final Connection[] holders;
 
     private final Set<Connection> greeted = new HashSet<>();
@@ -19,7 +22,7 @@ final class Slots {
         this.holders = connections.toArray(Connection[]::new);
     }
 
-    /** Takes the slot in a hello, and refuses one that a usable connection has. */
+    /** Records the slot from a server's hello. Throws if another usable connection already has that slot. */
     void greet(Connection connection, int slot) throws ConnectionFault {
         greeted.add(connection);
         for (int other = 0; other < holders.length; other++) {
@@ -35,7 +38,10 @@ final class Slots {
         holders[slot] = connection;
     }
 
-    /** Reserves the slot for a connection that is about to be usable. Two handshakes may have run side by side. */
+    /**
+     * Reserves the slot for a connection that is about to become usable. The slot is checked again, because a
+     * concurrent handshake may have claimed it since the hello.
+     */
     void admit(Connection connection, int slot) throws ConnectionFault {
         greet(connection, slot);
         admitted.add(connection);

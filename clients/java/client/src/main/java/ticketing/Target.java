@@ -7,8 +7,8 @@ import java.util.Objects;
 import java.util.function.BiPredicate;
 
 /**
- * What one source, such as a URL, says about the servers and the way to them. What it leaves open is {@code null}.
- * It is not changed after its source has filled it. It is no record, because the text of a record shows all fields.
+ * The connection settings from one source, such as a URL. Settings that the source omits are {@code null}, and the
+ * fields don't change once they are filled in. This isn't a record, whose {@code toString} would print every field.
  */
 final class Target {
     /** How connections use TLS. */
@@ -21,7 +21,7 @@ final class Target {
         VERIFIED
     }
 
-    /** The settings, with the variables that give them. */
+    /** The individual settings. Each is named after its environment variable. */
     enum Part {
         ADDRESSES,
         FINGERPRINT,
@@ -36,15 +36,15 @@ final class Target {
         }
     }
 
-    /** Makes the error for a setting that contradicts the target. */
+    /** Creates the error for a setting on which two sources disagree. */
     interface Conflict {
         TicketingException of(Part part);
     }
 
     List<Endpoint> endpoints;
-    /** In lower case. */
+    /** The cluster's fingerprint, in lower-case hexadecimal. */
     String fingerprint;
-    /** As it was given, perhaps with a line end. */
+    /** The client token as the user supplied it, which may include a trailing line break. */
     byte[] token;
 
     String tokenFile;
@@ -52,7 +52,7 @@ final class Target {
     String ca;
     String serverName;
 
-    /** Returns both together. Throws if the other contradicts this one. */
+    /** Merges the settings of two sources into a new target. Throws if they contradict each other. */
     Target and(Target other, Conflict conflict) {
         if (other.token != null && tokenFile != null) {
             throw conflict.of(Part.TOKEN);
@@ -77,7 +77,7 @@ final class Target {
         return both;
     }
 
-    /** Checks what only all sources together can tell, and returns this target. */
+    /** Checks that a cluster has a fingerprint and a single server has none. Call this after merging all sources. */
     Target checked() {
         boolean isCluster = endpointsOrDefault().size() > 1;
         if (isCluster && fingerprint == null) {

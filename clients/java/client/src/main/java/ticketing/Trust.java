@@ -18,10 +18,10 @@ import java.util.stream.Collectors;
 import javax.net.ssl.SSLHandshakeException;
 
 /**
- * Keeps trusted certificates within their powers. Java looks at neither dates, name constraints nor path length of a
- * trusted authority, and at the purpose of no authority.
+ * Enforces the restrictions on CA certificates that Java ignores: the dates, name constraints and path length of a
+ * trusted CA, and the extended key usage of every CA in the chain.
  *
- * @param certificates each is trusted by itself. Without any, there is nothing to check
+ * @param certificates the trust anchors. If the list is empty, nothing is checked
  */
 record Trust(List<X509Certificate> certificates) {
     /** The position of keyCertSign in the key usage. */
@@ -29,7 +29,10 @@ record Trust(List<X509Certificate> certificates) {
 
     private static final int ANY_LENGTH = -1;
 
-    /** Java has accepted the chain, but does not tell by which path. So the paths are searched again. */
+    /**
+     * Checks that the chain leads to a CA that was allowed to issue it. Java has already accepted the chain, but
+     * doesn't say which certification path it used, so we build the paths again.
+     */
     void check(List<Certificate> chain, ServerIdentity server) throws SSLHandshakeException {
         if (certificates.isEmpty() || certificates.contains(chain.get(0))) {
             return;
@@ -54,7 +57,7 @@ record Trust(List<X509Certificate> certificates) {
             } catch (CertificateException overreach) {
                 refusal = authority.getSubjectX500Principal() + " cannot vouch for it: " + overreach.getMessage();
                 expiry = overreach instanceof CertificateExpiredException ? overreach : expiry;
-                // A renewed authority may have the same name and key.
+                // Try the remaining CAs, because a renewed CA may have the same name and key.
                 untried.remove(authority);
             }
         }
@@ -80,7 +83,7 @@ record Trust(List<X509Certificate> certificates) {
         return (PKIXCertPathBuilderResult) CertPathBuilder.getInstance("PKIX").build(search);
     }
 
-    /** The path begins with the server's certificate, and ends before the authority. */
+    /** Checks the CA's restrictions. {@code path} starts with the server's certificate and excludes the trusted CA. */
     private static void checkPath(X509Certificate authority, List<? extends Certificate> path, ServerIdentity server)
             throws CertificateException {
         if (!maySign(authority)) {
@@ -93,7 +96,7 @@ record Trust(List<X509Certificate> certificates) {
         for (Certificate each : path.subList(1, path.size())) {
             X509Certificate intermediate = (X509Certificate) each;
             ServerIdentity.checkPurpose(intermediate);
-            // An authority that certifies its own new key adds no level.
+            // A self-issued certificate, as used when a CA changes its key, doesn't count towards the path length.
             depth += isSelfIssued(intermediate) ? 0 : 1;
         }
         if (authority.getBasicConstraints() >= 0 && depth > authority.getBasicConstraints()) {
@@ -105,7 +108,7 @@ record Trust(List<X509Certificate> certificates) {
 
     private static boolean maySign(X509Certificate certificate) {
         boolean[] usage = certificate.getKeyUsage();
-        // A root of version 1 cannot say that it is an authority.
+        // An X.509 version 1 root has no extensions, so it can't be marked as a CA.
         boolean isAuthority =
                 certificate.getBasicConstraints() >= 0 || certificate.getVersion() == 1 && isSelfIssued(certificate);
         return isAuthority && (usage == null || usage[KEY_CERT_SIGN]);

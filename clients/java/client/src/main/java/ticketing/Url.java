@@ -15,7 +15,7 @@ import java.util.Map;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 
-/** Parses a URL and its parts. No error quotes them, because a token may stand in the wrong place. */
+/** Parses a Ticketing URL and its parts. Errors don't quote the input, because it may contain a misplaced token. */
 final class Url {
     private static final Pattern FORM =
             Pattern.compile("(?is)ticketing(?<tls>s?)://(?<authority>[^/?]*)(?<path>[^?]*)\\??(?<query>.*)");
@@ -23,14 +23,14 @@ final class Url {
     private static final Pattern BRACKETED = Pattern.compile("\\[([0-9a-fA-F:.]+)\\](?::(.*))?");
     private static final List<String> PARAMETERS = List.of("fingerprint", "token_file", "ca", "server_name");
 
-    /** How errors name the text. */
+    /** Where the input came from, such as {@code TICKETING_URL}. Error messages begin with this. */
     private final String source;
 
     Url(String source) {
         this.source = source;
     }
 
-    /** Refuses a URL or a variable that is not worth parsing. */
+    /** Rejects a URL or an environment variable that is too long. */
     void checkSize(String text) {
         if (text.length() > Limits.SETTING_SIZE_BYTES_MAX) {
             throw fault(
@@ -200,7 +200,7 @@ final class Url {
                 return result;
             }
         } catch (CharacterCodingException malformed) {
-            // It gets the same error as a zero.
+            // Invalid UTF-8 gets the same error as a NUL character, below.
         }
 
         throw fault(part + " must be UTF-8 without a zero; check its escapes");

@@ -6,14 +6,17 @@ import java.util.concurrent.TimeUnit;
 import java.util.function.Consumer;
 import java.util.function.Supplier;
 
-/** Warns of a broker's long waits that no server takes, which would otherwise look like healthy standbys for days. */
+/**
+ * Logs a warning when no server is queueing a long wait. Without it, a program that can't reach its servers could look
+ * like a healthy standby for days.
+ */
 final class WaitWarnings {
     private final long delayNanos;
     private final long pauseNanos;
     private final Consumer<String> log;
 
     // Guarded by this.
-    /** Logs the last warning. The program's handler may block or throw, so this thread has no other work. */
+    /** The thread that logs the latest warning. It does nothing else, because a log handler may block or throw. */
     private Thread writer;
 
     private long warnedAt;
@@ -28,7 +31,10 @@ final class WaitWarnings {
         this.log = log;
     }
 
-    /** Warns if it is time to. No server has taken the call since {@code takenAt}. It never waits for the log. */
+    /**
+     * Warns that no server has queued an acquire since {@code takenAt}, unless the outage is still short or the broker
+     * has warned recently. Doesn't wait for the warning to be written.
+     */
     synchronized void untaken(List<byte[]> keys, long takenAt, long now, Supplier<TicketingException> cause) {
         boolean pauses = writer != null && (now - warnedAt < pauseNanos || writer.isAlive());
         if (pauses || now - takenAt < delayNanos) {
@@ -44,7 +50,7 @@ final class WaitWarnings {
         try {
             writer.start();
         } catch (OutOfMemoryError noThread) {
-            // The call must go on, and warns again after the pause.
+            // Skip this warning rather than fail the acquire. The next one is due after the usual pause.
         }
     }
 

@@ -4,7 +4,8 @@ import java.util.concurrent.TimeUnit;
 import java.util.function.LongSupplier;
 
 /**
- * Shows that the machine was suspended: {@link System#nanoTime()} may stand still meanwhile, and this clock does not.
+ * Detects that the machine was suspended. {@link System#nanoTime()} may stop during a suspension, but the wall clock
+ * keeps running.
  *
  * <p>The two clocks are read in such an order that a delay between the readings never looks like a suspension.
  */
@@ -17,12 +18,15 @@ final class WallClock {
         this.millis = millis;
     }
 
-    /** By how many nanoseconds this clock is ahead of a value that {@link System#nanoTime()} has just returned. */
+    /** Returns the wall clock's lead over {@code now}, a fresh {@link System#nanoTime()} value, in nanoseconds. */
     long lead(long now) {
         return TimeUnit.MILLISECONDS.toNanos(millis.getAsLong()) - now;
     }
 
-    /** The nanoseconds that {@link System#nanoTime()} has missed since this clock had that {@link #lead}. */
+    /**
+     * Returns how many nanoseconds {@link System#nanoTime()} has fallen behind the wall clock since {@code lead} was
+     * measured, or 0 if the difference is within {@link Limits#CLOCK_TOLERANCE}.
+     */
     long missedSince(long lead) {
         long wall = TimeUnit.MILLISECONDS.toNanos(millis.getAsLong());
         long missed = wall - System.nanoTime() - lead;

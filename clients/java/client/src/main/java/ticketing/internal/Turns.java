@@ -8,15 +8,15 @@ import ticketing.Ticket;
 import ticketing.TicketingException;
 
 /**
- * Lets the adapters wait for a turn while a broker has as many pending calls as it allows. This is no public API: Java
- * has no other way to share a private method of the broker with their packages.
+ * Lets the adapters wait for their turn when a broker has reached its limit of pending calls. This is not part of the
+ * public API. The class is only public because the adapters are in other packages.
  */
 public final class Turns {
     private static volatile Access access;
 
     private Turns() {}
 
-    /** The private method of {@link Broker}. */
+    /** The signature of the private {@link Broker} method that implements {@link Turns#acquire}. */
     public interface Access {
         Ticket acquire(
                 Broker broker, String key, Duration turnWait, boolean isUrgent, Supplier<AcquireOptions> options);
@@ -28,11 +28,11 @@ public final class Turns {
     }
 
     /**
-     * Like {@link Broker#acquire}, but calls that find the broker full get their turns in the order of their arrival.
+     * Like {@link Broker#acquire}, but if the broker has too many pending calls, callers queue for their turn.
      *
-     * @param isUrgent lets the call use the places that a crowd leaves free. It is for a try, which ends at once, and
-     *     for a caller that holds a lock, because the pending calls may all be waiting for that lock
-     * @param options is called again when the turn has come, so that it can deduct the time that has passed
+     * @param isUrgent lets the call use the broker's reserved places. Set it if the call won't wait for its key, or if
+     *     the caller holds another lock, which all the pending calls may be waiting for
+     * @param options called again when the turn comes, so that it can deduct the time already spent from the wait
      * @throws TicketingException.ClientCapacity if the turn has not come within {@code turnWait}
      */
     public static Ticket acquire(

@@ -20,7 +20,8 @@ public final class ServerOptions {
     }
 
     /**
-     * A single server without TLS, from the {@code ticketing-server} on the {@code PATH}.
+     * The default options: a single server without TLS or long holds, using {@code ticketing-server} from the
+     * {@code PATH}.
      *
      * @return the options
      */
@@ -29,9 +30,9 @@ public final class ServerOptions {
     }
 
     /**
-     * Chooses the program.
+     * Runs the given executable instead of searching the {@code PATH}.
      *
-     * @param path a {@code ticketing-server}
+     * @param path the path of the {@code ticketing-server} executable
      * @return the changed options
      */
     public ServerOptions withProgram(Path path) {
@@ -54,7 +55,7 @@ public final class ServerOptions {
     }
 
     /**
-     * Makes the server use TLS, with an authority of its own.
+     * Makes the server use TLS, with a temporary CA that {@link TestServer#url()} tells clients to trust.
      *
      * @return the changed options
      */

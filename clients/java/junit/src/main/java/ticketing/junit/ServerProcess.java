@@ -12,20 +12,20 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.TimeUnit;
 
-/** A running {@code ticketing-server dev}. Its output is always read, so that it never blocks. */
+/** A running {@code ticketing-server dev}. Background threads read its output, so a full pipe can't block it. */
 final class ServerProcess {
     private static final String PREFIX = "TICKETING_URL=";
     private static final Duration STOP_TIME_MAX = Duration.ofSeconds(5);
-    /** A child of the program may keep its standard error open. */
+    /** How long to wait for standard error to close after the server exits. A child process may keep it open. */
     private static final Duration LAST_OUTPUT_TIME_MAX = Duration.ofSeconds(1);
 
     private static final int LOG_SIZE_CHARS_MAX = 16_384;
 
     private final String program;
     private final Process process;
-    /** Empty if the output ends without one. */
+    /** The first line of the server's standard output, or an empty string if the output ended without a line. */
     private final CompletableFuture<String> firstLine = new CompletableFuture<>();
-    /** The end of the standard error. */
+    /** The most recent part of the server's standard error. */
     private final StringBuffer log = new StringBuffer();
 
     private final CompletableFuture<Void> logEnd = new CompletableFuture<>();
@@ -45,7 +45,7 @@ final class ServerProcess {
         inBackground(this::readLog);
     }
 
-    /** Returns the URL. If none comes, it stops the program and throws. */
+    /** Waits for the server to print its URL, and returns it. On failure, stops the server and throws. */
     String awaitUrl(Duration timeout) {
         String fault;
         try {
@@ -67,15 +67,16 @@ final class ServerProcess {
                 "`" + program + " dev` " + fault + "; its standard error:\n" + log.toString().strip());
     }
 
-    /** Returns when the program has ended, even in an interrupted thread. */
+    /** Stops the server and waits for it to exit, even if the current thread is interrupted. */
     void stop() {
         try {
             process.getOutputStream().close();
         } catch (IOException ended) {
-            // The program no longer reads it.
+            // The server has already closed its standard input.
         }
 
-        // Unlike the process, its handle leaves the pipes open. On Windows it could only kill.
+        // Signal through the handle, because Process.destroy would also close the pipes. Skip this on Windows, where it
+        // would kill the server outright.
         if (process.supportsNormalTermination()) {
             process.toHandle().destroy();
         }
@@ -102,7 +103,7 @@ final class ServerProcess {
                 log.append(chunk, 0, count).delete(0, Math.max(0, log.length() - LOG_SIZE_CHARS_MAX));
             }
         } catch (IOException ended) {
-            // The log has what came before.
+            // Keep the output that has been read so far.
         }
         logEnd.complete(null);
     }

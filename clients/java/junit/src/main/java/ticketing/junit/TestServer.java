@@ -9,8 +9,8 @@ import ticketing.Broker;
 import ticketing.BrokerOptions;
 
 /**
- * A real server or cluster for a test, on free loopback ports: {@code ticketing-server dev}. It works with any test
- * framework, and ends with this process at the latest. Thread-safe.
+ * Runs a real server or cluster for a test, using {@code ticketing-server dev} on free loopback ports. It works with
+ * any test framework. The server stops when you close it or when the JVM exits. Thread-safe.
  */
 public final class TestServer implements AutoCloseable {
     private static final Duration START_TIME_MAX = Duration.ofSeconds(30);
@@ -49,16 +49,16 @@ public final class TestServer implements AutoCloseable {
     }
 
     /**
-     * The URL, for {@link BrokerOptions#fromUrl} or as {@code TICKETING_URL} of another process.
+     * The server's URL. Pass it to {@link BrokerOptions#fromUrl}, or to another process as {@code TICKETING_URL}.
      *
-     * @return the URL, which may have a token
+     * @return the URL, which may contain a client token
      */
     public String url() {
         return url;
     }
 
     /**
-     * Creates a broker that is closed with the server.
+     * Creates a broker for this server. Closing the server also closes the broker.
      *
      * @return a new broker
      */
@@ -67,9 +67,9 @@ public final class TestServer implements AutoCloseable {
     }
 
     /**
-     * Creates a broker with further options, which is closed with the server.
+     * Creates a broker for this server with custom options. Closing the server also closes the broker.
      *
-     * @param configure changes the options of the URL
+     * @param configure receives the options read from {@link #url()}, and returns the options to use
      * @return a new broker
      * @throws IllegalStateException if the server is closed
      */
@@ -82,7 +82,7 @@ public final class TestServer implements AutoCloseable {
         return broker;
     }
 
-    /** Closes the brokers, stops the server and waits for its end. It can be called more than once. */
+    /** Closes the brokers, stops the server and waits for it to exit. You can call this more than once. */
     @Override
     public synchronized void close() {
         closed = true;

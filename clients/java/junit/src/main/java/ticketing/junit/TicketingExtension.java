@@ -11,22 +11,23 @@ import ticketing.Broker;
 import ticketing.LockBroker;
 
 /**
- * Fills parameters of the types {@link Broker}, {@link LockBroker} and {@link TestServer}. A test that asks for one
- * gets a server of its own, which is stopped after it. Each broker is a new one. If a constructor or a {@code
- * BeforeAll} method asks first, the tests of the class share that server.
+ * A JUnit extension that injects {@link Broker}, {@link LockBroker} and {@link TestServer} parameters. Each test with
+ * such a parameter gets its own server, which is stopped after the test. Each broker parameter gets a new broker.
+ *
+ * <p>If the constructor or a {@code BeforeAll} method has such a parameter, the class's tests share one server.
  */
 public final class TicketingExtension implements ParameterResolver, AfterEachCallback, AfterAllCallback {
     private static final Set<Class<?>> TYPES = Set.of(Broker.class, LockBroker.class, TestServer.class);
 
     private final ServerOptions options;
 
-    /** Creates the extension for single servers. {@code ExtendWith} uses this. */
+    /** Creates the extension with {@link ServerOptions#defaults()}. {@code ExtendWith} uses this constructor. */
     public TicketingExtension() {
         this(ServerOptions.defaults());
     }
 
     /**
-     * Creates the extension, for a static field with {@code RegisterExtension}.
+     * Creates the extension with custom options. Put it in a static field annotated with {@code RegisterExtension}.
      *
      * @param options the settings of its servers
      */
@@ -55,7 +56,10 @@ public final class TicketingExtension implements ParameterResolver, AfterEachCal
         stop(context);
     }
 
-    /** A store also finds the server of the class. Tests that run side by side may call the constructor at once. */
+    /**
+     * Returns the server of this test or its class, starting one if needed. The lock is for parallel tests, which may
+     * resolve their constructor's parameters at the same time.
+     */
     private TestServer server(ExtensionContext context) {
         synchronized (context) {
             TestServer server = store(context).get(TestServer.class, TestServer.class);
@@ -67,7 +71,9 @@ public final class TicketingExtension implements ParameterResolver, AfterEachCal
         }
     }
 
-    /** A store removes only its own server. */
+    /**
+     * Stops this context's server. {@code remove} ignores parent stores, so a test leaves its class's server running.
+     */
     private void stop(ExtensionContext context) {
         TestServer server = store(context).remove(TestServer.class, TestServer.class);
         if (server != null) {

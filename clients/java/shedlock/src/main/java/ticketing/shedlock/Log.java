@@ -3,8 +3,8 @@ package ticketing.shedlock;
 import java.lang.System.Logger.Level;
 
 /**
- * The adapter's log. By default it leads to {@code java.util.logging}, whose shutdown hook removes all handlers,
- * including Spring Boot's bridge, while jobs still run. So from then on, messages also go to standard error.
+ * The adapter's log. During JVM shutdown, messages also go to standard error. That is because the default backend,
+ * {@code java.util.logging}, removes its handlers (including Spring Boot's bridge) while jobs may still be running.
  */
 final class Log {
     private static final System.Logger LOGGER = System.getLogger("ticketing");
@@ -18,7 +18,7 @@ final class Log {
         }
     }
 
-    /** Java tells this only by refusing to change its hooks. */
+    /** Java has no direct test for a shutdown in progress, but it refuses to remove a shutdown hook during one. */
     private static boolean isShuttingDown() {
         try {
             Runtime.getRuntime().removeShutdownHook(new Thread());

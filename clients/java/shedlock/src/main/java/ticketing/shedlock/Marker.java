@@ -9,9 +9,12 @@ import ticketing.Ticket;
 import ticketing.TicketingException;
 import ticketing.internal.Turns;
 
-/** Keeps {@code lockAtLeastFor} with a second key, whose lease outlives the process. Only the lock's holder sets it. */
+/**
+ * Enforces {@code lockAtLeastFor} by holding a second key, {@code KEY#min}, whose lease keeps running if the process
+ * exits. Only the holder of the job's lock acquires this marker.
+ */
 final class Marker {
-    /** A timer releases a shorter marker. Its lease must still leave time for the grant to arrive. */
+    /** The marker's shortest lease, which leaves time for the grant to arrive. A timer ends a shorter minimum. */
     private static final long LEASE_SECONDS_MIN = 5;
 
     private static final long LEASE_SECONDS_MAX = 250;
@@ -24,9 +27,12 @@ final class Marker {
 
     private Ticket ticket;
     private Future<?> timer;
-    /** The end of the minimum that {@link #ticket} was acquired for, by {@link System#nanoTime()}. */
+    /**
+     * When {@code lockAtLeastFor} was due to end at the time {@link #ticket} was acquired, by
+     * {@link System#nanoTime()}.
+     */
     private long plannedEnd;
-    /** How far that end can move without a new grant. */
+    /** How far the end may move from {@link #plannedEnd} before the marker has to be acquired again. */
     private long marginNanos;
 
     Marker(Broker broker, String lockKey) {
@@ -35,8 +41,8 @@ final class Marker {
     }
 
     /**
-     * Moves the end of this run's minimum to {@code end}, a value of {@link System#nanoTime()}. A drain refuses new
-     * grants, so the marker is kept if its end barely moves, as with each extension by KeepAliveLockProvider.
+     * Makes {@code lockAtLeastFor} end at {@code end}, a {@link System#nanoTime()} value. A draining server refuses new
+     * grants, so the marker is kept if its end barely moves, as when KeepAliveLockProvider extends a lock.
      */
     void moveTo(long end) {
         Duration minimum = Duration.ofNanos(end - System.nanoTime());
@@ -58,9 +64,10 @@ final class Marker {
     }
 
     /**
-     * Lets the minimum end after this time. Even for zero, it looks for the marker of an earlier run.
+     * Acquires the marker and holds it for {@code minimum}. Even if that is zero, the marker is acquired briefly, to
+     * check that an earlier run isn't still holding it.
      *
-     * @throws TicketingException.Timeout if the minimum of an earlier run has not passed
+     * @throws TicketingException.Timeout if an earlier run's {@code lockAtLeastFor} has not passed
      */
     void set(Duration minimum) {
         long seconds = Times.wholeSeconds(minimum).toSeconds();

@@ -17,8 +17,11 @@ import ticketing.TicketingException;
 import ticketing.internal.Turns;
 
 /**
- * ShedLock's locks as long holds. If a lock is lost or reaches {@code lockAtMostFor}, the provider logs an error. A
- * loss also interrupts a job that ShedLock's executor runs. Thread-safe.
+ * A ShedLock provider that keeps its locks in Ticketing. Leases are renewed automatically, so the servers must run with
+ * {@code TICKETING_LONG_HOLDS=true}. Thread-safe.
+ *
+ * <p>If a lock is lost or reaches {@code lockAtMostFor}, the provider logs an error. A lost lock also interrupts the
+ * job, if it was started by {@code SchedulerLock} or {@code DefaultLockingTaskExecutor}.
  */
 public final class TicketingLockProvider implements ExtensibleLockProvider {
     private static final Duration LEASE_DEFAULT = Duration.ofSeconds(30);
@@ -31,22 +34,22 @@ public final class TicketingLockProvider implements ExtensibleLockProvider {
     private final Map<String, Run> runs = new ConcurrentHashMap<>();
 
     /**
-     * Creates a provider without a prefix, with a lease of 30 s and extensions for up to a day.
+     * Creates a provider with no key prefix and a lease of 30 s. Its locks can be extended to a total of one day.
      *
-     * @param broker stays the caller's to close
+     * @param broker the broker to use, which you remain responsible for closing
      */
     public TicketingLockProvider(Broker broker) {
         this(broker, "", LEASE_DEFAULT, HOLD_DEFAULT);
     }
 
     /**
-     * Creates a provider.
+     * Creates a provider with a custom key prefix and times.
      *
-     * @param broker stays the caller's to close
-     * @param prefix comes before the name of each lock
-     * @param lease 1 to 250 whole seconds. The lock of a dead process is free within this time plus an eighth
-     * @param holdMax up to when a lock can be extended, unless its {@code lockAtMostFor} is longer: whole seconds, from
-     *     the lease to 30 days
+     * @param broker the broker to use, which you remain responsible for closing
+     * @param prefix the text to put in front of each lock's name
+     * @param lease 1 to 250 whole seconds. If the process dies, its locks are freed within this time plus an eighth
+     * @param holdMax the total time to which {@code extend} can prolong a lock: whole seconds, from the lease to 30
+     *     days. If a job's {@code lockAtMostFor} is longer, that is the limit instead
      * @throws TicketingException.InvalidInput if a time is out of range
      */
     public TicketingLockProvider(Broker broker, String prefix, Duration lease, Duration holdMax) {
@@ -57,10 +60,10 @@ public final class TicketingLockProvider implements ExtensibleLockProvider {
     }
 
     /**
-     * Tries once to take a lock for a job in this thread.
+     * Tries to acquire a job's lock, without waiting for another holder to finish.
      *
-     * @return empty if another job has the lock, or {@code lockAtLeastFor} of the last one has not passed
-     * @throws LockException for any other obstacle, such as a server that does not allow long holds
+     * @return the lock, or empty if another run holds it or the previous run's {@code lockAtLeastFor} has not passed
+     * @throws LockException for any other failure, such as a server that does not allow long holds
      */
     @Override
     public Optional<SimpleLock> lock(LockConfiguration configuration) {
@@ -76,7 +79,7 @@ public final class TicketingLockProvider implements ExtensibleLockProvider {
 
             Marker marker = new Marker(broker, key);
             marker.set(configuration.getLockAtLeastFor());
-            // The marker may have waited for its turn or for a server.
+            // The lock may have been lost while the marker was waiting for its turn or for a server.
             if (ticket.remaining().isZero()) {
                 throw new TicketingException.InsufficientLease();
             }

@@ -5,9 +5,9 @@ import java.util.concurrent.Future;
 import java.util.concurrent.ScheduledThreadPoolExecutor;
 import java.util.concurrent.TimeUnit;
 
-/** ShedLock's times are finer than the server's seconds, so timers keep them. */
+/** Timers and rounding for ShedLock's durations, which can be more precise than the server's whole seconds. */
 final class Times {
-    /** How long a job waits for its turn while the broker has as many pending calls as it allows. */
+    /** How long a job waits for its turn when the broker has reached its limit of pending calls. */
     static final Duration TURN_WAIT_MAX = Duration.ofSeconds(30);
 
     private static final long IDLE_SECONDS = 60;
@@ -29,7 +29,7 @@ final class Times {
         return TIMERS.schedule(task, delay.toNanos(), TimeUnit.NANOSECONDS);
     }
 
-    /** Rounds up. */
+    /** Rounds a duration up to whole seconds. */
     static Duration wholeSeconds(Duration time) {
         return Duration.ofSeconds(time.toSeconds() + Integer.signum(time.toNanosPart()));
     }

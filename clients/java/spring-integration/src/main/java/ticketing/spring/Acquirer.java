@@ -8,21 +8,21 @@ import ticketing.Ticket;
 import ticketing.TicketingException;
 import ticketing.internal.Turns;
 
-/** Waits for a key for as long as a caller likes. It blocks, so it needs no thread of the callback executor. */
+/** Acquires keys with waits of any length. It uses blocking calls, so a busy callback executor can't delay it. */
 final class Acquirer {
-    /** A caller waits at least this long for its turn while the broker has as many pending calls as it allows. */
+    /** When the broker has too many pending calls, a caller waits at least this long for its turn before failing. */
     private static final Duration TURN_WAIT_MIN = Duration.ofSeconds(5);
 
-    /** The pending calls may be waiting for a lock of the caller, so it must give up at some time. */
+    /** The longest wait for a turn. It prevents a deadlock if all pending calls are waiting for the caller's lock. */
     private static final Duration TURN_WAIT_MAX = Duration.ofSeconds(255);
 
-    /** Any time above this needs a long wait. */
+    /** The longest wait that {@link AcquireOptions#of} accepts. Anything longer needs {@code withWaitMax}. */
     private static final Duration SHORT_WAIT_MAX = Duration.ofSeconds(255);
 
     private final Broker broker;
     private final Duration lease;
     private final Duration holdMax;
-    /** The longest wait of one acquire. */
+    /** The longest wait of one acquire. A caller that wants to wait longer needs several acquires in a row. */
     private final Duration waitMax;
 
     private final FailureLog failures = new FailureLog();
@@ -34,7 +34,7 @@ final class Acquirer {
         this.waitMax = waitMax;
     }
 
-    /** Like {@link #acquire}, but it asks again after an interrupt, which it keeps for later. */
+    /** Like {@link #acquire}, but retries after an interrupt, and restores the interrupt status before returning. */
     Ticket acquireUninterruptibly(String key, long waitNanos, boolean isUrgent) {
         long begunAt = System.nanoTime();
         boolean interrupted = Thread.interrupted();
@@ -55,7 +55,7 @@ final class Acquirer {
     }
 
     /**
-     * Returns {@code null} after the wait.
+     * Acquires the key, or returns {@code null} if it wasn't granted within {@code waitNanos}.
      *
      * @param isUrgent see {@link Turns#acquire}
      * @throws TicketingException.Cancelled if the thread is interrupted

@@ -5,13 +5,16 @@ import java.util.Map;
 import java.util.concurrent.TimeUnit;
 import ticketing.ErrorCode;
 
-/** Logs why locks cannot be taken. Spring's leader election hides the exception, and tries again after 50 ms. */
+/**
+ * Logs failed acquires, because Spring's leader election hides the exception. Spring retries after 50 ms, so the log is
+ * rate-limited.
+ */
 final class FailureLog {
     private static final long PAUSE_NANOS = TimeUnit.MINUTES.toNanos(1);
 
     private final Map<ErrorCode, Long> reportedAt = new EnumMap<>(ErrorCode.class);
 
-    /** Logs each kind of error at most once in a pause. */
+    /** Logs each kind of error at most once a minute. */
     void report(ErrorCode kind, String message) {
         if (isDue(kind)) {
             Log.write(System.Logger.Level.ERROR, message);

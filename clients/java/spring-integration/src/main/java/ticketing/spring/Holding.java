@@ -7,28 +7,32 @@ import ticketing.Ticket;
 import ticketing.TicketingException;
 
 /**
- * A lock that one thread has taken. Other threads only end it.
+ * A lock held by one thread, its owner. Other threads, such as timers, may end the lock.
  *
- * <p>Spring's leader learns of the end when it enters the lock again at its next heartbeat. It unlocks, is revoked, and
- * then asks anew. So a lock that was entered again keeps its key beyond {@code holdMax}: until its thread asks anew, or
- * for one more lease.
+ * <p>In Spring's leader election, the leader only notices that its lock has ended when it re-enters the lock at its
+ * next heartbeat. It then unlocks, is revoked, and tries to lock again. To keep two leaders from overlapping, a lock
+ * that has been re-entered keeps its key after {@code holdMax}, until the owner locks again or one more lease has
+ * passed.
  */
 final class Holding {
     private static final String ENDED = "was lost or has reached holdMax";
 
     private final Ticket ticket;
     private final long holdEnd;
-    /** Completes at {@code holdEnd}, or when the lock is over. */
+    /** Completes at {@code holdEnd}, or earlier if the lock ends or is released. */
     private final CompletableFuture<Void> bound = new CompletableFuture<>();
 
-    // Only the owner uses them.
+    // Only the owning thread uses these fields.
     private int entries = 1;
     private boolean refused;
 
     // Guarded by this.
     private boolean over;
     private boolean reentered;
-    /** Completes at the end of the time to live, with true. {@code null} without one. */
+    /**
+     * Completes with true when the time to live runs out, or with false if the timer is stopped. It is {@code null} if
+     * the lock has no time to live.
+     */
     private CompletableFuture<Boolean> timer;
 
     private long timerEnd;
@@ -38,7 +42,9 @@ final class Holding {
         this.holdEnd = holdEnd;
     }
 
-    /** The ticket is new, so its lease and its bound count from the same moment. */
+    /**
+     * Starts tracking a lock. The ticket must be fresh, because {@code holdMax} counts from its current lease's start.
+     */
     static Holding begin(Ticket ticket, Duration lease, Duration holdMax, Duration ttl) {
         Holding holding = new Holding(ticket, ticket.validBeforeNanoTime() + holdMax.minus(lease).toNanos());
         holding.limit(ttl);
@@ -61,12 +67,12 @@ final class Holding {
         return !over && !ticket.remaining().isZero() && !isPastBound();
     }
 
-    /** Notes that the owner could not enter again. */
+    /** Records that the owner tried to re-enter the lock after it had ended. */
     void refuse() {
         refused = true;
     }
 
-    /** Whether {@link #release} leaves the key to {@link #freeKey}. */
+    /** Whether a re-entry was refused. If so, the key may stay held after {@link #release}, until {@link #freeKey}. */
     boolean wasRefused() {
         return refused;
     }
@@ -79,7 +85,7 @@ final class Holding {
         ticket.abandon();
     }
 
-    /** It may lengthen or remove a time to live, but never shortens what the outer work relies on. */
+    /** Re-enters the lock. This may extend or remove the time to live, but won't shorten it for the outer caller. */
     synchronized void reenter(Duration ttl) {
         if (timer != null && (ttl == null || ttl.toNanos() > timerEnd - System.nanoTime())) {
             limit(ttl);
@@ -88,12 +94,15 @@ final class Holding {
         entries++;
     }
 
-    /** Returns the number of entries that are left. */
+    /** Counts one unlock, and returns how many more are needed to release the lock. */
     int leave() {
         return --entries;
     }
 
-    /** Returns false if the lock has ended, or would reach its bound first. */
+    /**
+     * Replaces the time to live, or removes it if {@code ttl} is {@code null}. Returns false if the lock has ended, or
+     * if {@code ttl} goes beyond {@code holdMax}.
+     */
     synchronized boolean renew(Duration ttl) {
         if (!isHeld() || ttl != null && ttl.compareTo(Duration.ofNanos(holdEnd - System.nanoTime())) > 0) {
             return false;
@@ -102,7 +111,10 @@ final class Holding {
         return isHeld();
     }
 
-    /** Returns false if the lock had ended before. It waits for the answer even in an interrupted thread. */
+    /**
+     * Releases the lock and waits for the answer, even if the thread was interrupted. Returns false if the lock had
+     * already ended.
+     */
     boolean release() {
         if (!isHeld()) {
             end(ENDED);
@@ -136,7 +148,7 @@ final class Holding {
 
     private synchronized void limit(Duration ttl) {
         if (timer != null && !timer.complete(false)) {
-            // It has just run out.
+            // The previous time to live has just run out.
             end("has reached its time to live");
         }
 
@@ -151,7 +163,7 @@ final class Holding {
         }
     }
 
-    /** Returns false if it was over before. */
+    /** Marks the lock as over and stops its timers. Returns false if it was already over. */
     private synchronized boolean finish() {
         boolean first = !over;
         over = true;

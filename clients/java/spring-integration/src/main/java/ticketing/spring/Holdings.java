@@ -11,9 +11,9 @@ import ticketing.Broker;
 import ticketing.Ticket;
 import ticketing.TicketingException;
 
-/** Which locks each thread has taken. Threads of one process queue at the server like all others. */
+/** Tracks the locks that each thread holds. There is no local lock: threads compete for a key at the server. */
 final class Holdings {
-    /** A wait in nanoseconds. */
+    /** The wait, in nanoseconds, of a call that has no timeout. */
     static final long FOR_EVER = Long.MAX_VALUE;
 
     static final Duration LEASE_DEFAULT = Duration.ofSeconds(30);
@@ -21,23 +21,27 @@ final class Holdings {
     /** The longest wait of one acquire. */
     static final Duration WAIT_MAX = Duration.ofDays(7);
 
-    /** The longest hold of a broker. */
+    /** The largest {@code holdMax} that the client accepts. */
     private static final Duration HOLD_MAX = Duration.ofDays(30);
 
     private final Duration lease;
     private final Duration holdMax;
-    /** One lease beyond the end of a lock, for its handover. */
+    /**
+     * How long a key may be held: {@code holdMax} plus one lease for a leader to step down, up to {@link #HOLD_MAX}.
+     */
     private final Duration keyHoldMax;
 
     private final Acquirer acquirer;
     private final ThreadLocal<Map<String, Holding>> ofThread = ThreadLocal.withInitial(HashMap::new);
-    /** The last lock that the thread has left without freeing its key. */
+    /**
+     * The last lock that this thread unlocked after a refused re-entry. Its key may still be held: see {@link Holding}.
+     */
     private final ThreadLocal<Holding> outgoing = new ThreadLocal<>();
 
     private volatile boolean renewsByItself;
 
     Holdings(Broker broker, Duration lease, Duration holdMax, Duration waitMax) {
-        // Checks the times.
+        // Throws InvalidInput if lease or holdMax is out of range.
         AcquireOptions.of(Duration.ZERO, lease).withHoldMax(holdMax);
 
         this.lease = lease;
@@ -71,7 +75,10 @@ final class Holdings {
         }
     }
 
-    /** Returns false after the wait. Throws if this thread has lost the lock. The time to live may be null. */
+    /**
+     * Acquires or re-enters a lock. Returns false if the wait times out, and throws if this thread has lost the lock
+     * but not yet unlocked it. {@code ttl} is {@code null} for no time to live.
+     */
     boolean enter(String key, long waitNanos, Duration ttl, boolean interruptible) {
         if (ttl != null && (ttl.isNegative() || ttl.isZero() || ttl.compareTo(holdMax) > 0)) {
             throw new IllegalArgumentException(
@@ -84,7 +91,8 @@ final class Holdings {
             return true;
         }
         if (holding != null) {
-            // After false, Spring's leader election would never unlock, and so never lead again. Now it unlocks.
+            // Throwing makes Spring's leader election unlock. If we returned false, it would never unlock, and so could
+            // never lead again.
             holding.refuse();
             throw ended(key);
         }
@@ -106,7 +114,7 @@ final class Holdings {
         return ticket != null;
     }
 
-    /** Throws if the lock had ended before its release. */
+    /** Undoes one {@link #enter}. The outermost call releases the lock, and throws if the lock had already ended. */
     void leave(String key) {
         Holding holding = own(key);
         if (holding.leave() > 0) {

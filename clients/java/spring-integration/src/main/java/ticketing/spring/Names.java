@@ -3,7 +3,7 @@ package ticketing.spring;
 import java.util.Objects;
 import ticketing.LockNames;
 
-/** Makes the keys of a registry's locks. */
+/** Converts a registry's lock names to keys. */
 record Names(String prefix) {
     Names {
         Objects.requireNonNull(prefix, "prefix");

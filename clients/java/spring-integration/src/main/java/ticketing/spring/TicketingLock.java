@@ -8,9 +8,12 @@ import java.util.concurrent.locks.Condition;
 import org.springframework.integration.support.locks.DistributedLock;
 
 /**
- * A fair, re-entrant lock that belongs to a thread. Waits are rounded up to whole seconds. Any obstacle but another
- * holder is a {@link org.springframework.dao.CannotAcquireLockException}. A thread that has lost the lock gets a
- * {@link ConcurrentModificationException} from every attempt to enter it again, until it has unlocked.
+ * A fair, re-entrant lock that belongs to a thread. Waits are rounded up to whole seconds, and {@code tryLock} returns
+ * false if someone else still holds the lock after the wait. Other failures, such as an unreachable server, throw
+ * {@link org.springframework.dao.CannotAcquireLockException}.
+ *
+ * <p>A thread that loses the lock isn't interrupted. It gets a {@link ConcurrentModificationException} from its
+ * outermost {@link #unlock()}, and from any attempt to re-enter the lock before that.
  */
 public final class TicketingLock implements DistributedLock {
     private final Holdings holdings;
@@ -63,7 +66,7 @@ public final class TicketingLock implements DistributedLock {
     }
 
     /**
-     * Leaves the lock, and releases it if this thread has left it as often as it has entered it.
+     * Undoes one successful {@code lock} or {@code tryLock} call. The outermost {@code unlock} releases the lock.
      *
      * @throws IllegalStateException if this thread has not taken the lock
      * @throws ConcurrentModificationException if the lock had ended before its release
@@ -78,7 +81,7 @@ public final class TicketingLock implements DistributedLock {
         throw new UnsupportedOperationException("a distributed lock has no conditions");
     }
 
-    /** The locks that one registry returns for one name are equal, so a set or a map finds them again. */
+    /** Two locks are equal if they come from the same registry and have the same name. */
     @Override
     public boolean equals(Object other) {
         return other instanceof TicketingLock lock && holdings == lock.holdings && key.equals(lock.key);

@@ -8,30 +8,33 @@ import org.springframework.scheduling.TaskScheduler;
 import ticketing.Broker;
 import ticketing.TicketingException;
 
-/** The locks of Spring Integration 7 as long holds. For version 6, use {@link TicketingLockRegistry6}. Thread-safe. */
+/**
+ * A lock registry for Spring Integration 7. For version 6, use {@link TicketingLockRegistry6}. Leases are renewed
+ * automatically, so the servers must run with {@code TICKETING_LONG_HOLDS=true}. Thread-safe.
+ */
 public final class TicketingLockRegistry
         implements RenewableLockRegistry<TicketingLock>, ExpirableLockRegistry<TicketingLock> {
     private final Names names;
     private final Holdings holdings;
 
     /**
-     * Creates a registry without a prefix and with a lease of 30 s.
+     * Creates a registry with no key prefix and a lease of 30 s.
      *
-     * @param broker stays the caller's to close
-     * @param holdMax time after which a lock ends in any case: whole seconds, from 30 s to 30 days
-     * @throws TicketingException.InvalidInput if the time is out of range
+     * @param broker the broker to use, which you remain responsible for closing
+     * @param holdMax the longest time that a lock can be held: whole seconds, from 30 s to 30 days
+     * @throws TicketingException.InvalidInput if {@code holdMax} is out of range
      */
     public TicketingLockRegistry(Broker broker, Duration holdMax) {
         this(broker, "", Holdings.LEASE_DEFAULT, holdMax);
     }
 
     /**
-     * Creates a registry.
+     * Creates a registry with a custom key prefix and lease.
      *
-     * @param broker stays the caller's to close
-     * @param prefix comes before the name of each lock
-     * @param lease 1 to 250 whole seconds. The lock of a dead process is free within this time plus an eighth
-     * @param holdMax time after which a lock ends in any case: whole seconds, from the lease to 30 days
+     * @param broker the broker to use, which you remain responsible for closing
+     * @param prefix the text to put in front of each lock's name
+     * @param lease 1 to 250 whole seconds. If the process dies, its locks are freed within this time plus an eighth
+     * @param holdMax the longest time that a lock can be held: whole seconds, from the lease to 30 days
      * @throws TicketingException.InvalidInput if a time is out of range
      */
     public TicketingLockRegistry(Broker broker, String prefix, Duration lease, Duration holdMax) {
@@ -40,9 +43,10 @@ public final class TicketingLockRegistry
     }
 
     /**
-     * The lock with this name. All locks of a registry that have the same name are interchangeable.
+     * Returns the lock with this name, without acquiring it. A registry's locks with the same name are interchangeable.
      *
-     * @param lockKey a {@code String}, because the text of another object may differ between processes
+     * @param lockKey the lock's name. It must be a {@code String}, because another object's {@code toString} may differ
+     *     between processes
      */
     @Override
     public TicketingLock obtain(Object lockKey) {
@@ -60,20 +64,24 @@ public final class TicketingLockRegistry
     }
 
     /**
-     * Lets the lock end after this time.
+     * Sets the lock's time to live to {@code ttl} from now. If a renewal scheduler is set, {@code ttl} is ignored.
      *
-     * @throws IllegalStateException if this thread does not hold the lock or has lost it, or beyond {@code holdMax}
+     * @throws IllegalStateException if this thread does not hold the lock or has lost it, or if the lock would then
+     *     last beyond {@code holdMax}
      */
     @Override
     public void renewLock(Object lockKey, Duration ttl) {
         holdings.renew(names.key(lockKey), Objects.requireNonNull(ttl, "ttl"));
     }
 
-    /** Does nothing, because the registry keeps nothing of a lock that no thread holds. */
+    /** Does nothing, because the registry doesn't cache unused locks. */
     @Override
     public void expireUnusedOlderThan(long age) {}
 
-    /** Lets locks outlast their time to live, until {@code holdMax}. The broker does that, without the scheduler. */
+    /**
+     * Once a scheduler is set, new locks ignore their time to live, and are renewed until {@code unlock} or
+     * {@code holdMax}. The scheduler itself isn't used, because the broker renews the leases.
+     */
     @Override
     public void setRenewalTaskScheduler(TaskScheduler renewalTaskScheduler) {
         holdings.renewByItself(renewalTaskScheduler != null);

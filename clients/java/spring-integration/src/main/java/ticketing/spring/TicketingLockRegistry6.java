@@ -10,8 +10,8 @@ import org.springframework.integration.support.locks.RenewableLockRegistry;
 import ticketing.Broker;
 
 /**
- * The locks of Spring Integration 6, and so of Spring Boot 3. They behave like those of {@link TicketingLockRegistry},
- * without a time to live. Thread-safe.
+ * A lock registry for Spring Integration 6 (Spring Boot 3). Its locks behave like {@link TicketingLock}, but have no
+ * time to live. The servers must run with {@code TICKETING_LONG_HOLDS=true}. Thread-safe.
  */
 @SuppressWarnings("rawtypes") // In version 6, the interfaces have no type parameter.
 public final class TicketingLockRegistry6 implements RenewableLockRegistry, ExpirableLockRegistry {
@@ -19,22 +19,22 @@ public final class TicketingLockRegistry6 implements RenewableLockRegistry, Expi
     private final Holdings holdings;
 
     /**
-     * Creates a registry without a prefix and with a lease of 30 s.
+     * Creates a registry with no key prefix and a lease of 30 s.
      *
-     * @param broker stays the caller's to close
-     * @param holdMax as for {@link TicketingLockRegistry}
+     * @param broker the broker to use, which you remain responsible for closing
+     * @param holdMax the longest time that a lock can be held: whole seconds, from 30 s to 30 days
      */
     public TicketingLockRegistry6(Broker broker, Duration holdMax) {
         this(broker, "", Holdings.LEASE_DEFAULT, holdMax);
     }
 
     /**
-     * Creates a registry.
+     * Creates a registry with a custom key prefix and lease.
      *
-     * @param broker stays the caller's to close
-     * @param prefix comes before the name of each lock
-     * @param lease as for {@link TicketingLockRegistry}
-     * @param holdMax as for {@link TicketingLockRegistry}
+     * @param broker the broker to use, which you remain responsible for closing
+     * @param prefix the text to put in front of each lock's name
+     * @param lease 1 to 250 whole seconds. If the process dies, its locks are freed within this time plus an eighth
+     * @param holdMax the longest time that a lock can be held: whole seconds, from the lease to 30 days
      */
     public TicketingLockRegistry6(Broker broker, String prefix, Duration lease, Duration holdMax) {
         this.names = new Names(prefix);
@@ -63,17 +63,17 @@ public final class TicketingLockRegistry6 implements RenewableLockRegistry, Expi
         holdings.renew(names.key(lockKey), null);
     }
 
-    /** Does nothing, because the registry keeps nothing of a lock that no thread holds. */
+    /** Does nothing, because the registry doesn't cache unused locks. */
     @Override
     public void expireUnusedOlderThan(long age) {}
 
-    /** Only version 7 has this method. It throws {@link UnsupportedOperationException}. */
+    /** Throws {@link UnsupportedOperationException}, because a time to live needs Spring Integration 7's registry. */
     @Override
     public void renewLock(Object lockKey, Duration ttl) {
         throw new UnsupportedOperationException("these locks have no time to live; use TicketingLockRegistry");
     }
 
-    /** {@link TicketingLock} implements an interface that version 6 lacks. */
+    /** Stands in for {@link TicketingLock}, which implements an interface that Spring Integration 6 lacks. */
     private record PlainLock(Holdings holdings, String key) implements Lock {
         @Override
         public void lock() {
