@@ -4,9 +4,11 @@
         with broker.acquire("order-1234", wait=5, lease=30) as ticket:
             save(order, fence=ticket.token)
 
-AsyncBroker is the same for asyncio. Times are in seconds. Every error is a TicketingError, and its
-class says whether the lock is held. After IndeterminateError, do not enter the critical section.
-An error's attribute retryable says whether another attempt is safe and may succeed.
+With asyncio, use AsyncBroker instead. All times are in seconds.
+
+acquire() raises TimeoutError if the lock isn't granted in time. If you lose the lock during the
+work, the inner block raises LeaseEndedError when it ends. Both derive from TicketingError, whose
+retryable attribute says whether you can try again. Don't start the work after a failed acquire.
 """
 
 from ._adapting import key_for_name

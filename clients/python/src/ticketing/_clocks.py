@@ -14,9 +14,9 @@ _ROUNDING_SECONDS_MAX: Final = 0.001
 
 
 def _unfrozen(name: str) -> Callable[[], float]:
-    """Return a function of the module time that freezegun neither has replaced nor will.
+    """Return the real time.<name> function, even if freezegun is active now or later.
 
-    It replaces the functions that it finds as attributes of modules.
+    freezegun replaces the time functions among modules' attributes, so hide ours in a partial.
     """
     return partial(getattr(sys.modules.get("freezegun.api"), f"real_{name}", getattr(time, name)))
 
@@ -30,7 +30,7 @@ else:
 
 
 def wall() -> float:
-    """Return the real time.time(). time-machine changes that function itself."""
+    """Return the real wall-clock time, even while time-machine is patching time.time()."""
     hatch = getattr(sys.modules.get("time_machine"), "escape_hatch", None)
     if hatch is not None and hatch.is_travelling():
         with contextlib.suppress(ValueError):  # Another thread has ended the travel.

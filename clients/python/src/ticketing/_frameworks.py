@@ -1,4 +1,4 @@
-"""What run_once has to know of the schedulers that store a job by its name, or retry it."""
+"""Support in run_once for schedulers that store jobs by name or retry them."""
 
 from __future__ import annotations
 
@@ -10,17 +10,18 @@ from types import FrameType
 from typing import Any, Final, NamedTuple
 from weakref import WeakKeyDictionary
 
-#: By Celery's request, which lives as long as its try.
+#: The keys of the jobs that each Celery request has started. A request lives for one attempt.
 _BEGUN_JOBS: Final[WeakKeyDictionary[object, set[str]]] = WeakKeyDictionary()
 
 
 class CeleryTask(NamedTuple):
-    """One try of a Celery task. All its tries have the same id, on whichever worker they run."""
+    """One attempt at a Celery task. All attempts share the task's id, even on different workers."""
 
     id: str
-    #: False once this try has begun the job, because a retry repeats a failed run only once.
+    #: Whether this attempt is a retry that hasn't started the job yet. A retry may repeat a failed
+    #: run only once.
     is_retry: bool
-    #: The keys of the jobs that this try has begun.
+    #: The keys of the jobs that this attempt has started.
     begun_jobs: set[str]
 
 
@@ -35,24 +36,24 @@ def celery_task(job_key: str) -> CeleryTask | None:
 
 
 def give_own_name(wrapper: Callable[..., Any], key: str, caller: FrameType | None) -> None:
-    """Keep the name of a wrapper from leading to the function without its lock.
+    """Rename the wrapper if looking up its name would find the original, unlocked function.
 
-    APScheduler's stores keep only the module and __qualname__ of a job. A decorator's wrapper takes
-    the function's place under that name. After run_once(...)(job), the function may still be there.
+    APScheduler stores only a job's module and __qualname__. With @run_once, that name refers to the
+    wrapper. After run_once(...)(job), it may still refer to the original function.
     """
     bare = _find(wrapper.__module__, wrapper.__qualname__)
     if bare is None or _innermost(bare) is not _innermost(wrapper):
         return
     namespace = vars(sys.modules[wrapper.__module__])
     if inspect.isfunction(bare) and caller is not None and caller.f_locals is namespace:
-        # Each import of the function's module makes this wrapper again, so a name can lead to it.
-        # Both get the attribute, because the module may go on with job = run_once(...)(job).
+        # The wrapper is recreated whenever the module is imported, so it can be found by name. Set
+        # the attribute on both functions, in case the module does job = run_once(...)(job).
         attribute = f"run_once({key.replace('.', '%2E')})"
         setattr(bare, attribute, wrapper)
         setattr(wrapper, attribute, wrapper)
         wrapper.__qualname__ += f".{attribute}"
     else:
-        # Stores refuse a name with <locals>, and their message shows it.
+        # Job stores reject a name containing <locals>, and their error will show this advice.
         wrapper.__qualname__ += ".<locals>.run_once (to store this job, define it with @run_once)"
 
 

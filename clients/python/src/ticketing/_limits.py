@@ -33,40 +33,43 @@ FINGERPRINT_SIZE_BYTES: Final = 32
 LONG_WAIT_SECONDS_MAX: Final = 7 * 86_400
 #: Longest hold: 30 days.
 HOLD_SECONDS_MAX: Final = 30 * 86_400
-#: Renewals of a long hold in the time of one lease.
+#: How many times a long hold is renewed per lease period.
 RENEWALS_PER_LEASE: Final = 3
 
 #: Longest name of a client, in bytes of UTF-8.
 CLIENT_NAME_SIZE_BYTES_MAX: Final = 96
-#: Longest host in the default name, so that the process id always fits.
+#: Longest host name in the default client name, so that the process id always fits.
 CLIENT_NAME_HOST_SIZE_BYTES_MAX: Final = 64
 
 #: The port of an address that has none.
 PORT_DEFAULT: Final = 5225
 CA_FILE_SIZE_BYTES_MAX: Final = 4 << 20
 TOKEN_FILE_SIZE_BYTES_MAX: Final = 256 << 10
-#: Longest URL or variable. A valid one with every byte escaped is shorter.
+#: Longest URL or environment variable. Valid values fit even with every byte percent-encoded.
 SETTING_SIZE_BYTES_MAX: Final = 64 << 10
 
 PENDING_LIMIT_DEFAULT: Final = 1024
 PENDING_LIMIT_MAX: Final = 16_384
 
-#: Unanswered requests per session. Further ones wait, so that a silent server costs little memory.
+#: Limit on unanswered requests per session. Further requests stay queued, so that a silent server
+#: costs little memory.
 OUTSTANDING_MAX: Final = 2 * PENDING_LIMIT_MAX
 
-#: Releases and withdrawals that continue in the background. Further ones end with their leases.
+#: Limit on releases and withdrawals that are retried in the background. Beyond it, the broker gives
+#: up and lets the lease expire.
 BACKGROUND_RETRY_COUNT_MAX: Final = 16_384
 
-#: How long an adapter's call with a shorter wait waits for a place under the pending limit.
+#: An adapter's call waits at least this long for room under the pending limit, even if its own wait
+#: is shorter.
 TURN_SECONDS_MIN: Final = 5
-#: Messages that wait for a slow log handler. A further one displaces the oldest.
+#: Limit on messages queued for a slow log handler. Beyond it, the oldest message is dropped.
 LOG_BACKLOG_COUNT_MAX: Final = 1024
 
-#: Addresses of one host that are tried.
+#: How many of a host's IP addresses are tried.
 ADDRESS_COUNT_MAX: Final = 16
 
-#: How long after its beginning a look-up delays a fork. A slower one waits for the network, and
-#: holds no lock meanwhile.
+#: A fork waits for a running DNS lookup until the lookup is this old. An older lookup is assumed to
+#: be waiting for the network, and so to hold no lock of the C library.
 FORK_WAIT_SECONDS_MAX: Final = 2.0
 
 #: If the wall clock gains more than this on the monotonic one, the machine was suspended.
@@ -75,15 +78,16 @@ SUSPENSION_SECONDS_MIN: Final = 0.05
 #: Connections to a single server, so that the loss of one does not interrupt service.
 CONNECTIONS_SINGLE: Final = 2
 
-#: Size at which a batch of requests is full. If the connection breaks, they are all withdrawn.
+#: A batch of requests stops growing at this size. If the connection breaks, the whole batch counts
+#: as sent, so its acquires have to be withdrawn.
 BATCH_SIZE_BYTES_MAX: Final = 64 << 10
 
 
 @dataclass(frozen=True)
 class Timing:
-    """The durations of the client in seconds. Tests use others."""
+    """The client's timeouts and pauses, in seconds. Tests override them."""
 
-    #: Time to look up a name. A resolver asks its next name server only after 5 s.
+    #: Timeout for a DNS lookup. It is long because a resolver waits 5 s for each name server.
     look_up: float = 30.0
     #: Time for TCP to connect to one address.
     connect: float = 5.0
@@ -94,25 +98,26 @@ class Timing:
     #: First pause before reconnecting. It doubles after each failure.
     backoff_min: float = 0.1
     backoff_max: float = 3.2
-    #: A pause at least this long ends when a reply names the node as the leader.
+    #: The reconnect pause is shortened to this when a reply names the node as the leader.
     backoff_hinted: float = 0.1
     #: A session at least this long resets the back-off.
     session_long: float = 1.0
     #: Time for an acquire with wait 0 to find a server that accepts it.
     immediate_find: float = 5.0
-    #: Time after which the last proof that an acquire is not granted yet is renewed.
+    #: A probe is sent if no reply has shown for this long that an acquire is still queued.
     probe_pause: float = 1.0
-    #: Time to wait for an answer beyond the wait that was sent, and for one to a probe.
+    #: How long an acquire's reply may take beyond its wait, and how long a probe's reply may take.
     answer_grace: float = 5.0
     #: Time between two checks for a refused token, while a long wait needs a connection.
     token_check: float = 5.0
-    #: Time without an answer after which a request counts as taken into a server's queue.
+    #: A request that stays unanswered for this long is assumed to be in a server's queue.
     taken_after: float = 2.0
-    #: Time for a server to take a long wait, before the broker warns.
+    #: How long a long wait may be in no server's queue before the broker logs a warning.
     warning_delay: float = 10.0
-    #: Least time between two such warnings of a broker.
+    #: Minimum time between a broker's warnings about long waits.
     warning_pause: float = 60.0
-    #: Time for all attempts of a release, from the call, and of a withdrawal without a caller.
+    #: Total time for a release's attempts before it moves to the background. It also limits a
+    #: hold's first renewal, and a withdrawal that no caller is waiting for.
     release_window: float = 5.0
     #: Time to wait for an answer before the release is sent again.
     release_attempt: float = 2.0
@@ -123,17 +128,18 @@ class Timing:
     close_drain: float = 5.0
     #: Time that closing a blocking broker waits for its last messages to be logged.
     close_log: float = 1.0
-    #: Time after the start of a release or withdrawal at which it ends even in the background.
+    #: Background retries stop this long after the release or withdrawal began.
     background_window: float = 600.0
-    #: Pause between attempts after the release window.
+    #: Pause between background retries.
     background_pause: float = 1.0
-    #: Time without a byte after a release, withdrawal or probe that makes a connection suspect.
+    #: A liveness check starts if the server sends nothing for this long while a release, renewal,
+    #: withdrawal or probe is unanswered.
     liveness_timeout: float = 2.0
-    #: Time for a suspect connection to receive a byte.
+    #: How long a liveness check waits for any data before it closes the connection.
     liveness_grace: float = 0.5
-    #: Time beyond the limit of a call for which a blocked caller waits for the broker's thread.
+    #: How much longer than a call's own deadline a blocked caller waits for the broker's thread.
     caller_margin: float = 1.0
-    #: Time between two looks for a suspension while a program waits for the end of a lease.
+    #: How often to check whether the machine was suspended, while on_lease_end is waiting.
     lease_watch: float = 1.0
-    #: Time for an event loop to show that it runs, before a thread renews its overdue holds.
+    #: How long the event loop has to respond before the renewal thread renews its overdue holds.
     loop_answer: float = 0.25

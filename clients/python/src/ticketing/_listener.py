@@ -16,31 +16,32 @@ _TASKS: set[asyncio.Task[object]] = set()
 
 
 class Listener:
-    """Gets the events of a broker. Override the methods that you need.
+    """Receives a broker's events, for metrics and logs.
 
-    They are called in the event loop or in the broker's thread, so they must return soon. They may
-    use the broker, but cannot wait for it: the blocking calls raise RuntimeError there. Times are
-    in seconds.
+    Override the methods that you need, and pass an instance to the broker as `listener`.
+
+    The methods run in the event loop with AsyncBroker, and in the broker's thread with Broker, so
+    they must return quickly. A blocking call such as Broker.acquire() raises RuntimeError there.
     """
 
     def connected(self, address: str) -> None:
-        """Handle a connection that has become usable."""
+        """Called when a connection to `address` is ready for requests."""
 
     def disconnected(self, address: str, reason: str) -> None:
-        """Handle the end of a connection, or a failed attempt to connect."""
+        """Called when a connection ends, and after each failed attempt to connect."""
 
     def acquired(self, keys: tuple[str, ...], seconds: float) -> None:
-        """Handle an acquire that was granted. The time is that since the call began."""
+        """Called when a lock is granted. `seconds` is how long the acquire took."""
 
     def acquire_failed(self, keys: tuple[str, ...], error: TicketingError, seconds: float) -> None:
-        """Handle an acquire that failed or was cancelled. The time is that since the call began."""
+        """Called when an acquire fails or is cancelled. `seconds` is how long it took."""
 
     def released(
         self, keys: tuple[str, ...], outcome: bool | TicketingError, seconds: float
     ) -> None:
-        """Handle the end of a release, in the background too.
+        """Called when a release succeeds or fails, even if no caller is waiting for it.
 
-        The outcome is that of release(), or its error. The time is that since the grant.
+        `outcome` is what release() would return or raise. `seconds` is the time since the grant.
         """
 
 
@@ -49,7 +50,7 @@ def run(
     caught: type[BaseException] = Exception,
     log: logging.Logger | Log = _LOGGER,
 ) -> None:
-    """Call a function of the program. Its exceptions do not disturb the broker."""
+    """Run a user's callback, and log exceptions of type `caught` instead of raising them."""
     try:
         callback()
     except caught as error:
@@ -58,7 +59,7 @@ def run(
 
 
 def run_in_loop(callback: Callable[[], object]) -> None:
-    """Call a function of the program in the running event loop. A coroutine becomes a task."""
+    """Run a user's callback in the current event loop. A coroutine becomes a task."""
 
     def start() -> None:
         if isinstance(result := callback(), Coroutine):
@@ -76,7 +77,7 @@ def _end_task(task: asyncio.Task[object]) -> None:
 
 
 def run_in_thread(callback: Callable[[], object]) -> None:
-    """Call a function of the program in a thread of its own, where it can wait for the broker.
+    """Run a user's callback in its own thread, where it may make blocking calls to the broker.
 
     A coroutine runs in a new event loop in that thread.
     """

@@ -19,7 +19,7 @@ _LOGGER: Final = logging.getLogger("ticketing")
 
 
 class Log:
-    """Logs at once. An event loop does so, because a handler may need that loop."""
+    """Logs in the calling thread. AsyncBroker uses this, because a handler may need its loop."""
 
     __slots__ = ()
 
@@ -33,16 +33,16 @@ class Log:
 
 class _Message(NamedTuple):
     write: Callable[[], None]
-    #: Whether the main thread had ended when it was queued.
+    #: Whether the main thread had already ended when this message was queued.
     is_late: bool
 
 
 class BackgroundLog(Log):
-    """Keeps handlers away from a thread that renews leases and reads replies.
+    """Logs in a separate thread, so that slow handlers don't delay renewals and replies.
 
-    It logs the messages in order, in one thread that runs only while there are any. The exit of
-    the program waits for those that were queued before the main thread ended. Later ones go to a
-    daemon thread, because a broker that reconnects never stops adding them.
+    Messages keep their order, and the thread runs only while some are queued. At exit, Python waits
+    for the messages that were queued before the main thread ended. Later messages go to a daemon
+    thread, because a reconnecting broker could otherwise delay the exit forever.
     """
 
     __slots__ = ("_backlog", "_began_after_end", "_thread", "_writing")
@@ -51,10 +51,11 @@ class BackgroundLog(Log):
 
     def __init__(self) -> None:
         self._backlog: deque[_Message] = deque(maxlen=LOG_BACKLOG_COUNT_MAX)
-        #: Whether an exit handler that runs after ours has created the broker.
+        #: Whether the broker was created after our atexit handler ran, by a later handler.
         self._began_after_end = BackgroundLog.has_ended
         self._thread: threading.Thread | None = None
-        #: An atomic flag that says whether a thread writes. Nothing waits for it.
+        #: Held while a thread is writing messages. It is used as an atomic flag and never waited
+        #: for.
         self._writing = threading.Lock()
 
     def log(
@@ -70,7 +71,7 @@ class BackgroundLog(Log):
             self._write(takes_late=True)
 
     def flush(self, seconds: float) -> None:
-        """Wait up to this time until the messages have been logged."""
+        """Wait up to `seconds` for the queued messages to be logged."""
         end, joined = monotonic() + seconds, threading.current_thread()
         while (thread := self._thread) is not None and thread is not joined:
             thread.join(end - monotonic())
@@ -92,7 +93,7 @@ class BackgroundLog(Log):
         while self._began_after_end or not BackgroundLog.has_ended:
             if not self._backlog:
                 self._writing.release()
-                # A message that came just before that release has started no thread.
+                # A message queued just before we cleared the flag has no writer, so check again.
                 if not (self._backlog and self._writing.acquire(blocking=False)):
                     return
             elif self._backlog[0].is_late and not takes_late:
@@ -106,5 +107,5 @@ class BackgroundLog(Log):
 
 @atexit.register
 def _end_background_logs() -> None:
-    """Free the handlers for logging.shutdown(), which comes next. The brokers have closed."""
+    """Stop background logging at exit, so that logging.shutdown() can lock the handlers."""
     BackgroundLog.has_ended = True

@@ -72,8 +72,8 @@ _REPLIES: Final = {
 ACQUIRES: Final = frozenset((ACQUIRE, ACQUIRE_SET))
 RELEASES: Final = frozenset((RELEASE, RELEASE_SET))
 _ALL: Final = ACQUIRES | RELEASES
-#: The server sends these replies in the order in which it decided them. BEHAVIOUR.md, "Lease". They
-#: say nothing about the leader.
+#: Replies that the server sends in the order in which it decided them, so they give a lower bound
+#: for the start of later leases. They say nothing about the leader. BEHAVIOUR.md, "Lease".
 PROOFS: Final = _ALL | {NOT_HELD, TIMED_OUT}
 _NONE: Final = frozenset[int]()
 #: The kinds of request that each reply can answer, besides the one of the same letter.
@@ -109,7 +109,7 @@ class TokenRefusedError(Exception):
 
 
 def check_answer(op: int, value: int, kind: int) -> None:
-    """Check that a reply can answer a request with another opcode."""
+    """Raise unless reply `op` is a usable answer to a request with the different opcode `kind`."""
     if kind not in (_REFUSABLE[value] if op == REFUSED else _ANSWERS.get(op, _NONE)):
         raise ProtocolError("reply of the wrong kind")
     if op == INDETERMINATE and kind in ACQUIRES:
@@ -140,7 +140,7 @@ def position_hint_frame(request_id: int, first: int, now: int) -> bytes:
 
 
 def client_name_frame(request_id: int, name: bytes) -> bytes:
-    """Encode a checked name. Protocol, "Name the client"."""
+    """Encode the frame that tells the server the client's name. Protocol, "Name the client"."""
     return release_frame(request_id, 1, (b"\n" + name,))
 
 
@@ -205,7 +205,7 @@ def decode_reply(data: bytes, offset: int, voters: int) -> tuple[int, int, int, 
 
 
 def _check_byte(op: int, value: int, voters: int) -> None:
-    """Check a code or a slot."""
+    """Check a reply's one-byte value, which is an error code or a slot."""
     if op == REFUSED:
         if value not in _REFUSABLE:
             raise ProtocolError(f"unknown error code {value}")
@@ -214,7 +214,7 @@ def _check_byte(op: int, value: int, voters: int) -> None:
 
 
 class Identity(NamedTuple):
-    """The expected server."""
+    """The server or cluster that the client expects in the handshake."""
 
     #: The number of slots, or 0 for a single server.
     voters: int
@@ -250,5 +250,6 @@ class Identity(NamedTuple):
                 f"handshake: the server's slot {slot} is outside the cluster; {_MODE_REMEDY}"
             )
         message = _PROOF_DOMAIN + hello[8:11] + self.fingerprint + hello[11:]
-        # hmac.digest() gives up the interpreter's lock, so a fork could copy a lock of OpenSSL.
+        # Avoid hmac.digest(). It releases the GIL, so a fork could copy an OpenSSL lock while it is
+        # held.
         return hmac.new(token, message, "sha256").digest()

@@ -1,4 +1,4 @@
-"""Runs a job once among hosts, with any scheduler.
+"""Runs a scheduled job on only one of several hosts, with any scheduler.
 
 @run_once(broker, "daily report", hold_min=60)
 def report() -> None:
@@ -52,7 +52,7 @@ def current_ticket() -> Ticket | AsyncTicket:
     """Return the ticket of the running job, with the fencing token and on_lease_end.
 
     Raises:
-        RuntimeError: the caller is no job of run_once.
+        RuntimeError: the call wasn't made from inside a run_once job.
 
     """
     ticket = _CURRENT.get(None)
@@ -62,11 +62,18 @@ def current_ticket() -> Ticket | AsyncTicket:
 
 
 class run_once:  # noqa: N801 - It is used as a decorator.
-    """Lets a call run a function only if no host runs it, or has begun it a short time ago.
+    """A decorator that lets only one of several hosts run a scheduled job.
 
-    Other calls return None at once. Any other reason not to run is raised, such as
-    NotConnectedError. A run that outlasts its lock raises LeaseEndedError afterwards. The retry of
-    a Celery task may repeat a run of that task which has raised an exception.
+        @run_once(broker, "daily report", hold_min=60, lease=60)
+        def report() -> None:
+            print(f"writing with fencing token {current_ticket().token}")
+
+    A call is skipped and returns None if the job is already running, or started less than hold_min
+    seconds ago. Other failures to get the lock, such as NotConnectedError, are raised. If the lock
+    ends during a run, the call raises LeaseEndedError after the job returns.
+
+    Celery's retry of a failed run is allowed even within hold_min. It waits up to `lease` seconds
+    for the lock, and then raises TimeoutError.
     """
 
     def __init__(
@@ -79,18 +86,19 @@ class run_once:  # noqa: N801 - It is used as a decorator.
         hold_max: int | None = None,
         prefix: str = "",
     ) -> None:
-        """Check the arguments. Times are in seconds.
+        """Configure the job's lock. All times are in seconds.
 
         Args:
             broker: a broker, or a function that returns one for each run. An async function
                 needs an AsyncBroker.
-            name: any text. The key is made of it as in all adapters.
-            hold_min: time after the beginning of a run in which no host begins another. More than
-                250 s need a server that allows long holds.
-            lease: longest run without hold_max, and the time after which the lock of a dead process
-                is free: 1 to 250.
-            hold_max: longest run. The server must allow long holds, unless it equals the lease.
-            prefix: stands before the name in the key.
+            name: the job's name, which can be any text. The key is key_for_name(prefix + name).
+            hold_min: for this long after a run starts, no host starts another. Above 250 s, the
+                server must allow long holds.
+            lease: how long a run may take without hold_max: 1 to 250 s, and 30 by default. If the
+                process dies, its lock is freed once the lease has expired.
+            hold_max: lets a run take up to this long by renewing its lease. The server must allow
+                long holds, unless hold_max equals lease.
+            prefix: text to put in front of the name in the key. Empty by default.
 
         Raises:
             InvalidInputError: an argument is invalid.
@@ -104,14 +112,15 @@ class run_once:  # noqa: N801 - It is used as a decorator.
         self._job = LockRequest(
             (self._key,), wait=0, lease=lease, hold_max=None if hold_max == lease else hold_max
         )
-        #: A second lock keeps the minimum hold, so that the first can be released after the run.
+        #: The marker is a second lock that is held for hold_min, so that the job's own lock can be
+        #: released as soon as the run ends.
         self._marker = LockRequest(
             (self._key + MARKER_SUFFIX,),
             wait=0,
             lease=min(math.ceil(hold_min), LEASE_SECONDS_MAX),
             hold_max=HOLD_SECONDS_MAX if hold_min > LEASE_SECONDS_MAX else None,
         )
-        #: By process id, because a fork has no part in its parent's run.
+        #: The current run, by process id, so that a forked child ignores its parent's run.
         self._running: dict[int, object] = {}
 
     @overload
@@ -175,10 +184,11 @@ class run_once:  # noqa: N801 - It is used as a decorator.
     def _mark(
         self, broker: Broker, task: CeleryTask | None, on_failure: contextlib.ExitStack
     ) -> bool:
-        """Begin the minimum hold. Return False if one lasts, unless this task's run has failed.
+        """Acquire the marker that enforces hold_min, and return whether the job may run.
 
-        No worker can release another's lock. So each run of a task first takes a claim, which it
-        gives back only if it fails. A retry within its task's own minimum needs that claim.
+        Celery's retry of a failed run must get past its own task's marker, but can't release
+        another worker's lock. So each run of a task also takes a claim: a lock that is released
+        early if the run fails. The retry may run if it can take that claim.
         """
         marker = None
         if not self._is_own_minimum(broker, task):
@@ -206,7 +216,7 @@ class run_once:  # noqa: N801 - It is used as a decorator.
         return self._keep_claim(task, claim, marker)
 
     def _is_own_minimum(self, broker: Broker, task: CeleryTask | None) -> bool:
-        """Whether this is a retry within the minimum hold that its task has begun."""
+        """Whether this is a retry, and an earlier attempt of its task still holds the marker."""
         if task is None or not task.is_retry:
             return False
         if (probe := _take(broker, self._task_request(task))) is not None:
@@ -223,7 +233,7 @@ class run_once:  # noqa: N801 - It is used as a decorator.
     def _keep_claim(
         self, task: CeleryTask, claim: BaseTicket | None, marker: BaseTicket | None
     ) -> bool:
-        """Return whether the run begins. If it does not, no new minimum hold begins either."""
+        """Keep the claim and return True. Without one, release any new marker and return False."""
         if claim is not None:
             self._keep(claim)
             task.begun_jobs.add(self._key)
@@ -232,12 +242,18 @@ class run_once:  # noqa: N801 - It is used as a decorator.
         return claim is not None
 
     def _job_request(self, task: CeleryTask | None) -> LockRequest:
-        """A retry waits, because Celery may start it before the failed try has released."""
+        """Return the request for the job's lock.
+
+        A retry waits for the lock, because Celery may start it before the failed run has released.
+        """
         is_retry = task is not None and task.is_retry
         return self._job._replace(wait=self._job.lease) if is_retry else self._job
 
     def _marker_request(self, task: CeleryTask | None) -> LockRequest:
-        """A task takes a key of its own with the minimum, by which its retries recognise it."""
+        """Return the request for the marker.
+
+        A Celery task also locks a key containing its id, so that its retries recognise the marker.
+        """
         if task is None:
             return self._marker
         return self._marker._replace(keys=(*self._marker.keys, *self._task_request(task).keys))
@@ -250,10 +266,10 @@ class run_once:  # noqa: N801 - It is used as a decorator.
         return self._marker._replace(keys=(key_of(self._name, f"#run-{task.id}"),))
 
     def _finished(self, result: object, *, is_async: bool) -> object:
-        """Return the result of a run, unless it is work that would run after the release."""
+        """Return a job's result, but reject a generator or awaitable that would run unlocked."""
         if asyncio.isfuture(result):
             is_pending = not result.done()
-        else:  # An async job could have awaited its result. Some models of ORMs have __await__.
+        else:  # Let an async job return awaitables other than coroutines, such as ORM models.
             is_pending = isinstance(result, Coroutine if is_async else Awaitable)
         if inspect.isgenerator(result) or inspect.isasyncgen(result):
             remedy = "consume it inside the job, for example with list()"
@@ -282,7 +298,7 @@ class run_once:  # noqa: N801 - It is used as a decorator.
 
     @contextlib.contextmanager
     def _alone(self) -> Iterator[bool]:
-        """Yield whether no run goes on in this process. One that has lost its lock still may."""
+        """Yield False if this process is still running the job, as it may after a lost lock."""
         process, run = os.getpid(), object()
         try:
             yield self._running.setdefault(process, run) is run
@@ -291,7 +307,10 @@ class run_once:  # noqa: N801 - It is used as a decorator.
                 del self._running[process]
 
     def _skip_unless_retry(self, task: CeleryTask | None) -> object:
-        """Handle a run that goes on. A skipped retry would end a failed task as a success."""
+        """Skip a job that is already running, or raise TimeoutError if this is a Celery retry.
+
+        Skipping a retry would make Celery report the failed task as a success.
+        """
         if task is not None and task.is_retry:
             raise TimeoutError(
                 f"the retry of the job {self._key!r} cannot run, because another run still goes "
@@ -304,19 +323,20 @@ class run_once:  # noqa: N801 - It is used as a decorator.
         return None
 
     def _keep(self, marker: BaseTicket) -> None:
-        """Release the marker after hold_min. If the process ends before, its lease ends it."""
+        """Release the marker after hold_min. If the process exits first, the lease expires."""
         limit = TimeLimit(marker, self._hold_min)
 
         def ended() -> None:
             if self._marker.hold_max and monotonic() < limit.ends_at:
                 log_loss(marker)
-            Context().run(marker.abandon)  # A timer of the loop may have any call's context.
+            # Use an empty context, because the loop's timer may have inherited an unrelated call's.
+            Context().run(marker.abandon)
 
         marker.on_lease_end(ended)
 
 
 def _take(broker: Broker, request: LockRequest) -> Ticket | None:
-    """Return None if another holds the lock."""
+    """Acquire a lock, or return None if it is already held."""
     try:
         return acquire_in_turn(broker, request)
     except TimeoutError:
@@ -332,7 +352,7 @@ async def _take_async(broker: AsyncBroker, request: LockRequest) -> AsyncTicket 
 
 @contextlib.contextmanager
 def _running(ticket: Ticket | AsyncTicket) -> Iterator[None]:
-    if ticket.remaining <= 0:  # The marker took that long.
+    if ticket.remaining <= 0:  # The lease ran out while the marker was being acquired.
         raise InsufficientLeaseError
     held = Held(ticket)
     before = _CURRENT.set(ticket)
@@ -340,5 +360,6 @@ def _running(ticket: Ticket | AsyncTicket) -> Iterator[None]:
         yield
     finally:
         _CURRENT.reset(before)
-        if ticket.remaining <= 0:  # The release would cancel a notice that is late.
+        # Log the loss now, because the release would cancel a delayed on_lease_end callback.
+        if ticket.remaining <= 0:
             held.log_loss()

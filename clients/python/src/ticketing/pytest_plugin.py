@@ -16,12 +16,12 @@ from .testing import DevServer
 
 __all__ = ["ticketing_broker", "ticketing_server"]
 
-#: The brokers that from_env() has made for the server of a test, as long as the program keeps them.
+#: The brokers that from_env() created for a test's server, and that the program still refers to.
 _KEPT: Final[WeakSet[Broker]] = WeakSet()
 
 
 def pytest_configure(config: pytest.Config) -> None:
-    """Register the mark."""
+    """Register the `ticketing` marker, which configures the ticketing_server fixture."""
     config.addinivalue_line(
         "markers",
         "ticketing(nodes=1, tls=False, long_holds=False, program=None): "
@@ -33,9 +33,10 @@ def pytest_configure(config: pytest.Config) -> None:
 def ticketing_server(
     request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch
 ) -> Iterator[DevServer]:
-    """A server of this test's own. Until the test ends, from_env() connects to it.
+    """Start a server for this test, and set TICKETING_URL so that from_env() connects to it.
 
-    So does a Broker that from_env() has made for an earlier test's server, if it is still open.
+    If Broker.from_env() created a broker for an earlier test's server and it is still open, it is
+    reconnected to this server. Pass DevServer's options with @pytest.mark.ticketing(...).
     """
     mark = request.node.get_closest_marker("ticketing")
     with DevServer(*mark.args, **mark.kwargs) if mark else DevServer() as server:
@@ -56,5 +57,5 @@ def ticketing_server(
 
 @pytest.fixture
 def ticketing_broker(ticketing_server: DevServer) -> Broker:
-    """A blocking broker for the fixture ticketing_server."""
+    """A Broker for this test's ticketing_server. It is closed when the test ends."""
     return ticketing_server.broker()

@@ -1,4 +1,4 @@
-"""A real server for the tests of a program.
+"""Starts a real, temporary server for your tests.
 
     with DevServer() as server:
         assert sell_seat(server.broker(), "A12")
@@ -32,20 +32,21 @@ __all__ = ["DevServer", "DevServerError"]
 _PROGRAM: Final = "ticketing-server"
 _START_SECONDS_MAX = 30.0
 _STOP_SECONDS_MAX = 5.0
-#: Of the first line of the output, and of each later read.
+#: Limit on the first line of the server's output, and on each later read.
 _LINE_SIZE_BYTES_MAX: Final = 64 << 10
-#: The end of the standard error that a message has.
+#: How much of the end of the server's standard error is quoted in a DevServerError.
 _LOG_SIZE_BYTES_MAX: Final = 16 << 10
 
 
 class DevServerError(RuntimeError):
-    """The server was not found, or did not start."""
+    """The test server wasn't found, didn't start, or was used after close()."""
 
 
 class DevServer:
     """Runs `ticketing-server dev` on free loopback ports until it is closed or Python ends.
 
-    The server runs on if this object is dropped. A fork neither stops it nor keeps it running.
+    The server keeps running if this object is garbage-collected. A forked child neither stops the
+    server nor keeps it alive.
     """
 
     def __init__(
@@ -62,11 +63,11 @@ class DevServer:
             nodes: 1 for a single server, 3 or 5 for a cluster.
             tls: whether clients connect with TLS.
             long_holds: whether acquires may have hold_max.
-            program: the server. The default is that of the package ticketing-server, or else the
-                one on the PATH.
+            program: the path of the server's executable. By default, it comes from the installed
+                ticketing-server package, or else from the PATH.
 
         Raises:
-            DevServerError: there is no program, it has ended, or it is not ready after 30 s.
+            DevServerError: the server wasn't found, exited, or wasn't ready within 30 s.
             ValueError: nodes is invalid.
 
         """
@@ -100,7 +101,7 @@ class DevServer:
 
     @property
     def url(self) -> str:
-        """The URL, for from_url or TICKETING_URL. It can have a token."""
+        """The server's URL, for from_url() or TICKETING_URL. It may contain a client token."""
         return self._url
 
     def broker(
@@ -120,7 +121,7 @@ class DevServer:
         return broker
 
     def close(self) -> None:
-        """Close the brokers of broker(), and stop the server. In a fork, it does nothing."""
+        """Close the brokers from broker() and stop the server. Does nothing in a forked child."""
         if not self._owner.is_current():
             return
         try:
@@ -141,7 +142,7 @@ class DevServer:
         self.close()
 
     def _first_line(self) -> str | None:
-        """Return the first line: empty if the output has ended, None if the time has."""
+        """Return the server's first line of output, "" if it closed stdout, or None on timeout."""
         lines: queue.Queue[bytes] = queue.Queue()
         # Windows cannot wait for a pipe with a time limit.
         threading.Thread(
@@ -151,7 +152,8 @@ class DevServer:
             line = lines.get(timeout=_START_SECONDS_MAX)
         except queue.Empty:
             return None
-        if not line:  # A signal must not replace the program's own exit status.
+        # Let the server exit by itself, so that our signal doesn't replace its exit status.
+        if not line:
             with contextlib.suppress(subprocess.TimeoutExpired):
                 self._process.wait(_STOP_SECONDS_MAX)
         return line.decode(errors="replace")
@@ -168,7 +170,8 @@ class DevServer:
         assert process.stdin is not None
         process.stdin.close()
         _RUNNING.discard(self)
-        if sys.platform != "win32":  # There, it would kill the server before it has tidied up.
+        # On Windows, terminate() would kill the server before it has cleaned up.
+        if sys.platform != "win32":
             process.terminate()
         try:
             process.wait(_STOP_SECONDS_MAX)
@@ -177,12 +180,13 @@ class DevServer:
             process.wait()
 
 
-#: The garbage collector would close a server's input, and so stop it while its URL is in use.
+#: Keeps running servers referenced. Otherwise the garbage collector would close a server's stdin,
+#: which stops the server while its URL may still be in use.
 _RUNNING: Final[set[DevServer]] = set()
 
 
 def _close_copies_of_inputs() -> None:
-    """A fork's copy would keep the server running after its parent was killed."""
+    """Close the servers' stdin in a forked child, so that they still stop if the parent dies."""
     for server in _RUNNING:
         assert server._process.stdin is not None
         server._process.stdin.close()

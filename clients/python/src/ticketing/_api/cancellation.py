@@ -1,4 +1,4 @@
-"""Lets a thread cancel the calls of others."""
+"""Lets one thread cancel acquires that are blocking other threads."""
 
 from __future__ import annotations
 
@@ -7,24 +7,28 @@ from collections.abc import Callable, Iterator
 
 
 class Cancellation:
-    """Lets another thread, or a signal handler, cancel acquires. It cannot be reset."""
+    """Lets another thread, or a signal handler, cancel blocking acquires.
 
-    # There is no lock: a signal handler could wait for the thread that it interrupts. Each change
-    # is one atomic operation.
+    Pass it to Broker.acquire() as `cancellation`, and call cancel() to stop the wait. It can't be
+    reset afterwards.
+    """
+
+    # This class uses no lock, because a signal handler could deadlock with the thread that it
+    # interrupts. Each change is one atomic operation.
 
     def __init__(self) -> None:
         self._cancelled = False
         self._callbacks: dict[Callable[[], None], None] = {}
 
     def cancel(self) -> None:
-        """Cancel all acquires that use this object, also later ones."""
+        """Make pending and future acquires that use this object raise CancelledError."""
         self._cancelled = True
         for callback in list(self._callbacks):
             callback()
 
     @contextlib.contextmanager
     def _watch(self, callback: Callable[[], None]) -> Iterator[None]:
-        """Call the callback when cancelled, or at once if that has happened. It may come twice."""
+        """Run the callback if cancel() is called before or during the block. It may run twice."""
         self._callbacks[callback] = None
         try:
             if self._cancelled:

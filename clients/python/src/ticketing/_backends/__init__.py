@@ -13,7 +13,7 @@ from .fork import Owner
 
 
 class Backend(Protocol):
-    """What a ticket needs of the backend that acquired it."""
+    """The part of a backend that tickets use."""
 
     engine: Engine
     owner: Owner

@@ -19,10 +19,10 @@ class Connector(Protocol):
     def begin(
         self, tcp: socket.socket, address: Any, done: Callable[[Exception | None, float], None]
     ) -> None:
-        """Start to connect, or raise OSError. Later, done gets the error or None, and the time."""
+        """Start connecting, or raise OSError. Later, call done(error or None, current time)."""
 
     def abort(self, tcp: socket.socket) -> None:
-        """Close a socket that still connects. Its function is not called."""
+        """Close a socket that is still connecting, without calling its `done` callback."""
 
 
 class Dialer:
@@ -35,14 +35,17 @@ class Dialer:
         connector: Connector,
         connected: Callable[[socket.socket], None],
     ) -> None:
-        """Create a dialer. `connected` gets the first socket, or the connection the last error."""
+        """Create a dialer that passes the first socket that connects to `connected`.
+
+        If every address fails, the dialer reports the last error to connection.lost().
+        """
         self._timers = timers
         self._connection = connection
         self._epoch = connection.epoch
         self._connector = connector
         self._connected = connected
         self._untried = deque(connection.found)
-        #: The sockets that are connecting, and the end of each one's time.
+        #: The sockets that are connecting, each with its deadline.
         self._attempts: dict[socket.socket, float] = {}
         self._next_at = inf
         self._failure = f"{connection.address.host} has no address"
@@ -61,7 +64,7 @@ class Dialer:
         self._wait(now)
 
     def expired(self, now: float) -> None:
-        """End the attempts whose time is over, and start the next one if it is due."""
+        """Abort the attempts that have timed out, and start the next one if it is due."""
         for tcp, deadline in list(self._attempts.items()):
             if now >= deadline:
                 del self._attempts[tcp]

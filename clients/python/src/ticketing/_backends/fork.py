@@ -1,4 +1,4 @@
-"""Tells a process from its forks, and keeps a fork from copying a held lock of a C library."""
+"""Detects forks, and keeps a fork from copying a C library's lock while it is held."""
 
 from __future__ import annotations
 
@@ -13,13 +13,13 @@ from typing import Final, TypeAlias
 from .._clocks import monotonic
 from .._limits import FORK_WAIT_SECONDS_MAX
 
-#: A fork that C code makes, such as uWSGI's, runs no hooks of Python, and so changes only the
-#: process id. A fork into a new namespace may have the same id, and changes only the other part.
+#: Identifies a process by its id and its _Generation. Both are needed: a fork from C code, such as
+#: uWSGI's, skips Python's hooks, and a fork into a new PID namespace may get the same id.
 Process: TypeAlias = tuple[int, object]
 
 
 class _Generation:
-    """Each fork that Python knows of replaces it."""
+    """Holds a unique object, which Python's fork hook replaces in each child."""
 
     current: object = object()
 
@@ -29,7 +29,7 @@ class _Generation:
 
 
 def current_process() -> Process:
-    """Return a value that differs from that of every ancestor."""
+    """Return an identity for this process that differs from those of its ancestors."""
     return os.getpid(), _Generation.current
 
 
@@ -50,24 +50,24 @@ class Owner:
 
 
 def _is_starting_subprocess() -> bool:
-    """Whether the caller is gevent's subprocess, which unlike Python's runs the hooks of a fork.
+    """Whether this fork comes from gevent.subprocess, which runs Python's fork hooks.
 
-    Its child executes another program, so it need not wait. A wait would let another greenlet fork,
-    which would block the whole thread on a lock that another module's hook still holds.
+    That child executes another program, so the fork needn't wait for lookups. Waiting would let
+    another greenlet fork, and block the whole thread on a lock that another module's hook holds.
     """
     frames = traceback.walk_stack(sys._getframe())
     return any(frame.f_globals.get("__name__") == "gevent.subprocess" for frame, _ in frames)
 
 
 class ForkGuard:
-    """Makes a fork wait for the threads of this process's brokers.
+    """Delays a fork while a broker's thread is inside OpenSSL or getaddrinfo().
 
     OpenSSL and getaddrinfo() run outside the interpreter's lock and have locks of their own. If a
     fork copied such a lock while it is held, the child's first handshake or look-up would hang.
     """
 
     def __init__(self) -> None:
-        #: Held during a step that never blocks, such as one of TLS.
+        #: Held during short, non-blocking calls that a fork must not interrupt, such as TLS steps.
         self.step: Final = threading.RLock()
         self._forking = threading.RLock()
         self._look_up_ended = threading.Condition(self.step)
@@ -76,7 +76,7 @@ class ForkGuard:
 
     @contextlib.contextmanager
     def look_up(self) -> Iterator[None]:
-        """Make forks wait for the block, but only during its first FORK_WAIT_SECONDS_MAX."""
+        """Make forks wait until the with block ends or has run for FORK_WAIT_SECONDS_MAX."""
         with self.step:
             began = monotonic()
             self._look_ups.append(began)
@@ -93,7 +93,10 @@ class ForkGuard:
             pass
 
     def before_fork(self) -> None:
-        """Wait for steps and look-ups, and keep new ones out. Steps go on during the wait."""
+        """Wait for running TLS steps and lookups, then block new ones until after_fork().
+
+        TLS steps can continue while the fork is waiting for a lookup.
+        """
         called_at = monotonic()
         self._forking.acquire()
         self.step.acquire()

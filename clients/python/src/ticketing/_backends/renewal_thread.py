@@ -1,4 +1,4 @@
-"""Renews the long holds of an event loop that runs long steps."""
+"""Renews long holds while blocking code is delaying the event loop."""
 
 from __future__ import annotations
 
@@ -18,11 +18,12 @@ _LOGGER = logging.getLogger("ticketing")
 
 
 class RenewalThread:
-    """A thread that renews a hold if the loop has not done so in time, and does not answer.
+    """A thread that renews overdue holds when the event loop doesn't respond.
 
-    A renewal takes four rounds of the loop, so steps of a quarter of the lease would lose the
-    hold. The thread has connections of its own, which it opens when it first needs them. It renews
-    a hold once for each sign of life, so a loop that hangs still loses its locks.
+    A renewal takes four iterations of the loop, so code that blocks each iteration for a quarter of
+    the lease would lose the hold. This thread opens its own connections when it first needs them.
+    It renews each hold only once until the loop responds again, so a hung loop still loses its
+    locks.
     """
 
     def __init__(self, engine: Engine, settings: Settings, loop: asyncio.AbstractEventLoop) -> None:
@@ -35,14 +36,14 @@ class RenewalThread:
         self._look_at = inf
         #: Whether the loop has been asked for a sign of life, and has not given it yet.
         self._awaits_loop = False
-        #: The holds that were renewed since the loop was asked.
+        #: The holds that this thread has tried to renew since it last asked the loop to respond.
         self._helped: set[Hold] = set()
 
     @classmethod
     def start(
         cls, engine: Engine, settings: Settings, loop: asyncio.AbstractEventLoop
     ) -> RenewalThread | None:
-        """Return None if the system lacks the means. The loop then renews its holds alone."""
+        """Start the thread, or log a warning and return None if that isn't possible."""
         try:
             return cls(engine, settings, loop)
         except (OSError, RuntimeError) as error:
@@ -50,20 +51,20 @@ class RenewalThread:
             return None
 
     def watch(self, hold: Hold) -> None:
-        """Look at a new hold in time. Call it in the loop."""
+        """Schedule a check for when a new hold becomes overdue. Call this in the event loop."""
         self.backend.submit(partial(self._look_by, hold.overdue_at))
 
     def _answer(self) -> None:
         self._awaits_loop = False
 
-    # In the thread.
+    # These methods run in the renewal thread.
 
     def _look_by(self, at: float) -> None:
         self._look_at = min(self._look_at, at)
         self.backend.engine.timers.set(self, self._look_at)
 
     def expired(self, now: float) -> None:
-        """Act on the holds that are overdue, and plan the next look."""
+        """Renew overdue holds if the loop isn't responding, and schedule the next check."""
         self._look_at = inf
         if self._loop.is_closed() or self._served.closed:
             self.backend.stop()

@@ -27,7 +27,8 @@ def look_up(address: Address, done: Callable[[Found], None]) -> None:
 
     def run() -> None:
         done(_found(address))
-        fork_guard().let_fork_pass()  # glibc takes a lock of its resolver again when a thread ends.
+        # glibc takes a resolver lock when a thread exits, so don't exit during a fork.
+        fork_guard().let_fork_pass()
 
     thread = threading.Thread(target=run, name="ticketing-names", daemon=True)
     try:

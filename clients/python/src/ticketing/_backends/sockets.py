@@ -15,7 +15,7 @@ _KEEPALIVE = {
     "TCP_KEEPCNT": 3,
 }
 
-#: Closed ones can be among them.
+#: The brokers' sockets, which a forked child must let go of. Some may already be closed.
 _SOCKETS: WeakSet[socket.socket] = WeakSet()
 
 
@@ -33,9 +33,10 @@ def open_socket(family: int, kind: int, protocol: int) -> socket.socket:
 
 
 def _close_copies() -> None:
-    """Let the connections end with the parent, even if this fork lives on.
+    """Drop a forked child's copies of the sockets, so that the connections end with the parent.
 
-    Their descriptors stay in use, because a copy of an event loop can still close them.
+    The descriptors are redirected to /dev/null instead of closed, because the child's copy of an
+    event loop may still close them later.
     """
     copies = [stream.fileno() for stream in _SOCKETS if stream.fileno() >= 0]
     if copies:
@@ -43,7 +44,8 @@ def _close_copies() -> None:
         for copy in copies:
             os.dup2(null, copy, inheritable=False)
         os.close(null)
-    _SOCKETS.clear()  # A daemon closes all descriptors, and reuses their numbers before it forks.
+    # A daemonising child may close and reuse these descriptor numbers, and then fork again.
+    _SOCKETS.clear()
 
 
 if hasattr(os, "register_at_fork"):

@@ -37,7 +37,7 @@ def choose_client_name(option: str | None) -> ClientName:
 
 
 def check_client_name(value: object, source: str) -> bytes:
-    """Return the bytes of a given name, or none for "off". No message quotes the value."""
+    """Validate and encode a client name, returning b"" for "off". Errors don't quote the name."""
     if not isinstance(value, str):
         problem = f"must be a str, not {type(value).__name__}"
     elif _SURROGATE.search(value):
@@ -61,7 +61,7 @@ def _default() -> ClientName:
 
 
 def _cut(text: str, size_bytes: int) -> str:
-    """Cut between two characters. A byte of a file name that is not UTF-8 becomes "?"."""
+    """Truncate to size_bytes at a character boundary. Text that can't be encoded becomes "?"."""
     return text.encode(errors="replace")[:size_bytes].decode(errors="ignore")
 
 
@@ -77,19 +77,19 @@ def _program() -> str:
 
     The name is not taken from sys.argv, because a program may put a title with arguments there.
     """
-    # A child that multiprocessing has spawned imports the main module under the first name.
+    # In a child that multiprocessing has spawned, the main module is called __mp_main__.
     main = sys.modules.get("__mp_main__") or sys.modules.get("__main__")
     module = getattr(getattr(main, "__spec__", None), "name", None) or _starting_module()
     if isinstance(module, str) and module != "__main__":
         return module.removesuffix(".__main__")
-    # Python derives sys.executable from the title that it was started under.
+    # sys.executable is derived from argv[0], so it may be a process title instead of a file.
     interpreter = sys.executable if os.path.isfile(sys.executable or "") else ""
     path = PurePath(str(getattr(main, "__file__", None) or interpreter))
     return path.parent.name if path.stem == "__main__" else path.name  # A folder or a zip file.
 
 
 def _starting_module() -> str | None:
-    """Return the module of -m while Python imports its package: __main__ is still empty then."""
+    """Return the module named by `python -m`, while it is too early to find it in __main__."""
     if getattr(sys, "argv", [])[:1] == ["-m"]:
         arguments = iter(sys.orig_argv[1:])
         for argument in arguments:

@@ -1,4 +1,4 @@
-"""Reads the variables of the command line. No message quotes a value."""
+"""Reads a connection's settings from environment variables. Errors don't quote their values."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ _TOKEN_FILE: Final = "TICKETING_TOKEN_FILE"
 _TLS: Final = "TICKETING_TLS"
 _CA: Final = "TICKETING_TLS_CA"
 _SERVER_NAME: Final = "TICKETING_TLS_SERVER_NAME"
-#: All that say how to reach the servers.
+#: All the environment variables that configure a connection.
 VARIABLES: Final = (URL, _ADDRESSES, _FINGERPRINT, _TOKEN, _TOKEN_FILE, _TLS, _CA, _SERVER_NAME)
 
 _MODES: Final[tuple[Tls, ...]] = ("off", "system", "insecure")
@@ -30,7 +30,7 @@ T = TypeVar("T")
 
 
 def read_environment(environment: Mapping[str, str]) -> Target:
-    """Return what the URL and the other variables say together."""
+    """Combine TICKETING_URL with the other variables, and raise if they contradict each other."""
     url = _read(environment, URL, str)
     base = None if url is None else parse_url(environment[URL], URL)
     mode = _read(environment, _TLS, _mode)

@@ -39,5 +39,5 @@ def check_keys(keys: Iterable[str]) -> tuple[bytes, ...]:
 
 
 def decoded(keys: tuple[bytes, ...]) -> tuple[str, ...]:
-    """Return checked keys as the program knows them."""
+    """Convert validated keys back to strings."""
     return tuple(key.decode() for key in keys)

@@ -1,4 +1,4 @@
-"""Recognises a token or a key that was given in place of a file's path."""
+"""Recognises a token or PEM text that was passed in place of a file's path."""
 
 from __future__ import annotations
 

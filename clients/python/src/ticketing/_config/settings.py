@@ -20,7 +20,11 @@ from .tls import lenient, trusting
 
 @dataclass(frozen=True)
 class Domain:
-    """The domain of a fencing token. Tokens from different domains must never be compared."""
+    """The server or cluster that issued a fencing token. Compare tokens only within one domain.
+
+    Domains are equal if their fingerprints are. This makes the domains of all single servers equal,
+    but you must still never compare tokens from two single servers.
+    """
 
     #: The cluster's identity: 32 bytes. None for a single server.
     fingerprint: bytes | None = None
@@ -30,7 +34,7 @@ class Domain:
         return "single" if self.fingerprint is None else self.fingerprint.hex()
 
 
-# Pickles name this module, in which every release finds the class.
+# Make pickles refer to ticketing.Domain, which every release can import.
 Domain.__module__ = "ticketing"
 
 
@@ -122,7 +126,8 @@ def _listed(addresses: str | Sequence[str]) -> list[str]:
         raise InvalidInputError(
             f"addresses must be a str or a list of them, not this {type(addresses).__name__}"
         )
-    if any("://" in text or "@" in text for text in listed):  # It can have a token.
+    # Don't quote a URL in the error, because it may contain a token.
+    if any("://" in text or "@" in text for text in listed):
         raise InvalidInputError(
             "an address is host:port, not a URL; give a URL to Broker.from_url or "
             "AsyncBroker.from_url"
@@ -141,7 +146,8 @@ def refuse_semicolons(addresses: str) -> None:
 def _bytes(name: str, value: object) -> bytes:
     """Convert a value to bytes. It must not be an int: bytes(32) is 32 zeros."""
     if isinstance(value, str):
-        return value.encode(errors="surrogateescape")  # As os.environ has bytes that are no UTF-8.
+        # os.environ represents bytes that aren't valid UTF-8 as surrogates.
+        return value.encode(errors="surrogateescape")
     if isinstance(value, (bytes, bytearray, memoryview)):
         return bytes(value)
     raise InvalidInputError(f"{name} must be a str or bytes, not {type(value).__name__}")
@@ -157,13 +163,13 @@ def _context(ssl: bool | str | os.PathLike[str] | _ssl.SSLContext) -> _ssl.SSLCo
             "ssl must be True, False, the path of a CA file or an ssl.SSLContext, "
             f"not {type(ssl).__name__}"
         )
-    if not os.fspath(ssl):  # Python would use the system's authorities.
+    if not os.fspath(ssl):  # With an empty path, Python would trust the system's CAs.
         raise InvalidInputError("ssl is an empty path: give the path of a CA file, True or False")
     return trusting(ssl)
 
 
 def check_token(token: bytes | str | None) -> bytes:
-    """Return the bytes of a token without a final line end, or none."""
+    """Validate a client token and return it without a trailing newline. None becomes b""."""
     if token is None:
         return b""
     secret = _bytes("token", token).removesuffix(b"\n").removesuffix(b"\r")
@@ -219,7 +225,7 @@ def _address(text: str, token: bytes) -> Address:
 
 
 def is_loopback(host: str) -> bool:
-    """Whether a host can be reached without a token."""
+    """Whether a host is localhost or a loopback address, and so needs no client token."""
     if host == "localhost":
         return True
     try:
@@ -229,9 +235,11 @@ def is_loopback(host: str) -> bool:
 
 
 class AdapterWait:
-    """A wait in seconds that is not rounded up, and whose call waits its turn at a full broker.
+    """Marks a wait, in seconds, as coming from an adapter.
 
-    It is a number and no further argument, so that it passes through a program's own acquire_set.
+    Such a wait isn't rounded up, and its call queues if the broker is at its pending limit. The
+    mark is a number type instead of an argument, so that it passes through a user's override of
+    acquire_set.
     """
 
     __slots__ = ()
@@ -250,9 +258,9 @@ class ExactWait(AdapterWait, float):
 
 
 def turn_seconds(wait: float) -> float:
-    """Return how long an adapter's call with this wait waits for its turn.
+    """Return how long an adapter's call may wait for room under the pending limit.
 
-    The pending calls may all wait for a lock that this caller holds, so even a long wait ends.
+    The time is capped, because all pending calls may be waiting for a lock that this caller holds.
     """
     return min(max(wait, limits.TURN_SECONDS_MIN), limits.WAIT_SECONDS_MAX)
 
@@ -263,9 +271,9 @@ class Terms(NamedTuple):
     wait: int
     lease: int
     budget: float
-    #: The bound of a long hold, or 0.
+    #: The longest time to keep a long hold, in seconds, or 0 for a plain lease.
     hold_max: int
-    #: Whether the wait is a wait_max, for which the call asks in rounds.
+    #: Whether the wait came from wait_max. The call then repeats its request every 255 s.
     is_long_wait: bool = False
     #: The part of a second that an ExactWait has beyond `wait`.
     wait_fraction: float = 0
@@ -290,7 +298,7 @@ def check_terms(
 
 
 def _check_wait(wait: float | None, wait_max: float | None) -> int:
-    """Return the whole wait of a call."""
+    """Validate wait and wait_max, and return the one that applies, rounded up to seconds."""
     if wait is not None and not 0 <= wait <= limits.WAIT_SECONDS_MAX:
         raise InvalidInputError(
             f"wait {wait} s: it must be 0 to {limits.WAIT_SECONDS_MAX} s; "

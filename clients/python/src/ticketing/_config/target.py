@@ -1,4 +1,4 @@
-"""What a URL or the environment says of the servers. BEHAVIOUR.md, "URL and environment"."""
+"""Connection settings from a URL or the environment. BEHAVIOUR.md, "URL and environment"."""
 
 from __future__ import annotations
 
@@ -13,23 +13,23 @@ from .token_file import read_token_file
 Tls: TypeAlias = Literal["off", "system", "ca", "insecure"]
 
 
-@dataclass(frozen=True, repr=False)  # A token can stand in the wrong place.
+@dataclass(frozen=True, repr=False)  # No repr, because any field may hold a misplaced token.
 class Target:
-    """The servers and the way to them. No file has been read yet."""
+    """The servers' addresses, credentials and TLS settings. No file has been read yet."""
 
     addresses: tuple[Address, ...]
     tls: Tls = "off"
-    #: In lower case.
+    #: The cluster's fingerprint, in lower-case hex digits.
     fingerprint: str | None = None
     token: bytes | None = None
     token_file: str | None = None
     ca: str | None = None
     server_name: str | None = None
-    #: The program's own replacement for the system's authorities.
+    #: The TLS context passed to from_url(), which is used instead of the system's CAs.
     context: ssl.SSLContext | None = field(default=None, compare=False)
 
     def beside(self, token: bytes | str | None, context: ssl.SSLContext | None) -> Target:
-        """Add the arguments that a program gives beside a URL."""
+        """Return a copy with from_url()'s token and ssl arguments, or raise if they conflict."""
         secret = self.token if token is None else check_token(token)
         if token is not None and (self.token_file or self.token not in (None, secret)):
             raise InvalidInputError(
@@ -48,7 +48,7 @@ class Target:
         return replace(self, token=secret, context=context)
 
     def check(self) -> None:
-        """Check that the parts fit together. The constructor's messages would quote them."""
+        """Check that the settings fit together, before the broker's own errors can quote them."""
         if len(self.addresses) > 1 and self.fingerprint is None:
             raise InvalidInputError(
                 "a cluster needs its fingerprint: add ?fingerprint=HEX to the URL, or set "
@@ -66,13 +66,13 @@ class Target:
             )
 
     def read_token(self) -> bytes | None:
-        """Return the argument token of a broker, from the file if there is one."""
+        """Return the broker's `token` argument, reading the token file if there is one."""
         token = self.token if self.token_file is None else read_token_file(self.token_file)
-        # The broker removes a final line end, and this token has lost its own already.
+        # The broker strips one trailing newline. Add one, so that the token isn't stripped twice.
         return None if token is None else token + b"\r\n"
 
     def trust(self) -> bool | str | ssl.SSLContext:
-        """Return the argument ssl of a broker."""
+        """Return the broker's `ssl` argument."""
         if self.tls == "insecure":
             context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
             context.check_hostname = False

@@ -1,4 +1,4 @@
-"""Parses a URL. No message quotes it, because a token can stand in the wrong place."""
+"""Parses a URL. Errors don't quote it, because any part of it may hold a misplaced token."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ _PORT_MAX: Final = 65_535
 
 
 def parse_url(url: str, source: str = "URL") -> Target:
-    """Return what a URL says. Messages begin with the source."""
+    """Parse a URL. `source` says where it came from, and is the prefix of error messages."""
     if not isinstance(url, str):
         raise InvalidInputError(f"the URL must be a str, not {type(url).__name__}")
     check_size(url, source)
@@ -30,7 +30,7 @@ def parse_url(url: str, source: str = "URL") -> Target:
 
 
 def check_size(text: str, source: str) -> None:
-    """Refuse a URL or a variable that is not worth parsing."""
+    """Raise InvalidInputError if a URL or an environment variable is too long to be valid."""
     if len(text) > SETTING_SIZE_BYTES_MAX:
         raise InvalidInputError(
             f"{source}: it is longer than {SETTING_SIZE_BYTES_MAX} bytes; "

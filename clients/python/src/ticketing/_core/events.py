@@ -1,4 +1,4 @@
-"""The events that wait for a broker's listener. BEHAVIOUR.md, "Events"."""
+"""Queues events for a broker's listener. BEHAVIOUR.md, "Events"."""
 
 from __future__ import annotations
 
@@ -60,12 +60,12 @@ class Events:
             self._add(context, partial(self._listener.released, decoded(keys), outcome, seconds))
 
     def report(self, caught: type[BaseException]) -> None:
-        """Call the listener. These of its exceptions are logged."""
+        """Deliver queued events to the listener, logging its exceptions of type `caught`."""
         while self._queue:
             context, event = self._queue.popleft()
-            # In an event loop, the current context is that of whichever call woke the engine.
+            # Don't use the current context: in an event loop, it may belong to an unrelated call.
             (Context() if context is None else context.copy()).run(run, event, caught, self._log)
 
     def _add(self, context: Context | None, event: Callable[[], None]) -> None:
-        """Keep an event with the context of the call that has caused it, if a call has."""
+        """Queue an event with the context of the call that caused it, or None if no call did."""
         self._queue.append((context, event))

@@ -20,7 +20,7 @@ class Grant:
     needs_release: ClassVar[bool] = True
 
     def __init__(self, token: int, since: Moment, lease: int, now: float, clocks: Clocks) -> None:
-        """Create a grant that the server has decided after `since`."""
+        """Create a grant whose lease counts from `since`, the earliest it can have begun."""
         self.token = token
         self.received_at = now
         self._end = self._valid_before = since[0] + lease
@@ -28,7 +28,7 @@ class Grant:
         self._clocks = clocks
 
     def valid_before(self) -> float:
-        """Return the end of the lease. A suspension makes it earlier, and nothing later."""
+        """Return the end of the lease. It moves earlier if the machine was suspended."""
         monotonic, wall = self._clocks
         # In this order, a delay between the two readings does not look like a suspension.
         suspended = wall() - monotonic() - self._lead
@@ -40,4 +40,4 @@ class Grant:
         """Wake the watcher if the server ends the lock early. Only a long hold learns of that."""
 
     def stop(self) -> None:
-        """Stop keeping the lock. Only a long hold does anything to keep it."""
+        """Stop renewing the lease. This does nothing unless the grant is a long hold."""

@@ -11,7 +11,7 @@ from .timers import Timers
 
 
 class LeaseEnd:
-    """The functions to call at the end of a lease. It has a deadline while the lock is held."""
+    """Runs a ticket's on_lease_end callbacks when its lease ends."""
 
     __slots__ = ("_callbacks", "_grant", "_post", "_run", "_timers")
 
@@ -22,7 +22,7 @@ class LeaseEnd:
         run: Callable[[Callable[[], object]], None],
         post: Callable[[Callable[[], None]], None],
     ) -> None:
-        """Create it with the function that runs the others, and the broker's _post."""
+        """Watch a grant. `run` runs one callback, and `post` passes work to the backend."""
         self._timers = timers
         self._grant = grant
         self._run = run
@@ -31,32 +31,32 @@ class LeaseEnd:
         grant.watch(self)
 
     def add(self, callback: Callable[[], object]) -> None:
-        """Add a function. Then the engine has to watch the lease."""
+        """Add a callback. The caller must then call Engine.watch_lease()."""
         self._callbacks.append(callback)
 
     def cancel(self) -> None:
-        """Call no function, because the lock is being released."""
+        """Drop the callbacks, because the lock is being released."""
         self._callbacks = []
         self._timers.cancel(self)
 
     def watch(self, now: float) -> None:
-        """Look again soon, because a suspension of the machine can bring the end forward."""
+        """Schedule the next check. We poll, because suspending the machine shortens the lease."""
         soon = now + self._timers.timing.lease_watch
         self._timers.set(self, min(self._grant.valid_before(), soon))
 
     def expired(self, now: float) -> None:
-        """Call the functions if the lease has ended."""
+        """Run the callbacks if the lease has ended, or else check again later."""
         if now < self._grant.valid_before():
             self.watch(now)
         else:
             self._tell()
 
     def outlive_engine(self) -> None:
-        """Wait in a thread, because the work may go on after the broker has closed."""
+        """Watch the lease in a thread, because work may continue after the broker has closed."""
         self._timers.cancel(self)
         try:
             threading.Thread(target=self._wait, name="ticketing-lease-end", daemon=True).start()
-        except RuntimeError:  # Python ends, or the system has no more threads.
+        except RuntimeError:  # Python is shutting down, or the system has no more threads.
             if threading.main_thread().is_alive():
                 self._tell()
 

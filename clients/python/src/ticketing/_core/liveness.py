@@ -11,9 +11,10 @@ if TYPE_CHECKING:
 
 
 class LivenessCheck:
-    """Suspects a connection whose server owes an answer, and closes it if still no byte comes.
+    """Closes a connection if a reply is overdue and the server stays silent for a grace period.
 
-    The second look counts from the suspicion: a client that was stopped has to read first.
+    The grace period starts when we notice the overdue reply, so that a client that was paused gets
+    a chance to read its socket first.
     """
 
     __slots__ = ("_connection", "_suspects", "_timers", "watches")
@@ -22,25 +23,25 @@ class LivenessCheck:
         self._timers = timers
         self._connection = connection
         self._suspects = False
-        #: Whether it has a deadline.
+        #: Whether the timer is set.
         self.watches = False
 
     def watch(self, asked_at: float) -> None:
-        """Look at the connection when the answer to a release, withdrawal or probe is overdue."""
+        """Set the timer for when the reply to a request sent at `asked_at` becomes overdue."""
         self._look_at(asked_at + self._timers.timing.liveness_timeout)
 
     def suspect(self, now: float) -> None:
-        """Close the connection soon, unless a byte comes."""
+        """Start a liveness check: the connection will be closed unless data arrives soon."""
         if not self._suspects:
             self._suspects = True
             self._look_at(now + self._timers.timing.liveness_grace)
 
     def clear(self) -> None:
-        """End the suspicion, because a byte has come or the connection has ended."""
+        """End the liveness check, because data has arrived or the connection has ended."""
         self._suspects = False
 
     def expired(self, now: float) -> None:
-        """Suspect the connection, close it, or look again later."""
+        """Close the connection if its check failed, or start a check if a reply is overdue."""
         self.watches = False
         session = self._connection.session
         if session is None or not session.may_be_suspected:

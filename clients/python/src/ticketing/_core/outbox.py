@@ -17,7 +17,7 @@ class Action(Enum):
 
 
 class Outbox(Generic[C]):
-    """What connections of type C wait for. The backend performs actions before it writes."""
+    """Queued actions and writes for connections of type C. Actions come before writes."""
 
     __slots__ = ("_actions", "_writable")
 
@@ -26,7 +26,7 @@ class Outbox(Generic[C]):
         self._writable: dict[C, None] = {}
 
     def add_action(self, action: Action, connection: C) -> None:
-        """Ask for an action, after those that are waiting."""
+        """Queue an action for the backend."""
         self._actions.append((action, connection))
 
     def add_writable(self, connection: C) -> None:
@@ -39,7 +39,7 @@ class Outbox(Generic[C]):
         return actions
 
     def take_writable(self) -> C | None:
-        """Remove the connection whose output has waited longest, unless an action is waiting."""
+        """Pop the next connection with output. Return None while any action is still queued."""
         if self._actions or not self._writable:
             return None
         connection = next(iter(self._writable))

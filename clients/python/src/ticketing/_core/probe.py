@@ -16,10 +16,11 @@ if TYPE_CHECKING:
 
 
 class Prober:
-    """Asks a server once a second while acquires wait and no other answer shows that they do.
+    """Probes the server once a second while acquires are queued and no other replies arrive.
 
-    A probe is a withdrawal that names itself, so it changes nothing. If nothing comes back, the
-    connection is closed.
+    A reply shows that those acquires hadn't been granted when the probe was sent, so their leases
+    can be counted from then. A probe is a withdrawal of its own request id, so it changes nothing.
+    If the server stays silent, the connection is closed.
     """
 
     __slots__ = ("_asked_at", "_timers", "_watched", "_watches", "connection", "session")
@@ -27,15 +28,15 @@ class Prober:
     def __init__(self, timers: Timers, connection: Connection) -> None:
         self._timers = timers
         self._watched = connection
-        #: Whether it has a deadline.
+        #: Whether the timer is set.
         self._watches = False
         self._asked_at = 0.0
-        # Of the unanswered probe.
+        # The connection and session of the unanswered probe, if there is one.
         self.connection: Connection | None = None
         self.session: Session[Request] | None = None
 
     def watch(self, now: float) -> None:
-        """Look for waiting acquires from now on."""
+        """Start the timer that checks whether queued acquires need a probe."""
         if not self._watches:
             self._watches = True
             self._timers.set(self, now + self._timers.timing.probe_pause)
@@ -59,7 +60,7 @@ class Prober:
             self._watched.close_if_silent(now - self._timers.timing.answer_grace, now)
 
     def ask(self, now: float) -> None:
-        """Give a suspect server something to answer, unless a probe is unanswered."""
+        """Send a probe for a liveness check, unless one is already unanswered."""
         if self.connection is None:
             self._submit(now)
 
@@ -68,16 +69,16 @@ class Prober:
         self._watched.submit(self)
 
     def send(self, session: Session[Request], now: float) -> bytes:
-        """Encode the probe. Its id is the next one."""
+        """Encode the probe as a withdrawal of the request id that it is about to get."""
         self.session = session
         return session.withdraw(self, session.last_id + 1)
 
     def answered(
         self, session: Session[Request], op: int, value: int, since: Moment, now: float
     ) -> None:
-        """Send no more probes to an older server."""
+        """Handle a probe's reply, and stop probing if the server is too old to support probes."""
         self.connection = self.session = None
-        # A node that does not lead now may lead later, and then leases need probes.
+        # Keep probing a node that merely isn't the leader, because it may become the leader later.
         if op != wire.INDETERMINATE and not was_not_taken(op, value):
             session.withdrawal_answered(op)
             session.answers_probes = op == wire.RELEASE

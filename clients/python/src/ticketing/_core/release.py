@@ -49,12 +49,12 @@ class ReleaseCall:
         self.granted_at = granted_at
         #: The first caller's context. It is dropped at the end, because it may refer to tickets.
         self.context = context
-        #: True if the lock was released, False if it was no longer held. An error is not kept: it
-        #: refers to its callers, which refer to the ticket.
+        #: True if the lock was released, False if it was no longer held, and None while pending or
+        #: after an error. Keeping the error would keep the ticket alive through its traceback.
         self.outcome: bool | None = None
         #: Whether an earlier release of the same ticket has ended with an error.
         self.follows_failure = False
-        #: None after the end of the call.
+        #: The promises that are waiting for the outcome, or None once the call has ended.
         self._waiters: list[Promise[bool | TicketingError]] | None = []
 
     def join(self, promise: Promise[bool | TicketingError] | None) -> None:

@@ -21,21 +21,21 @@ T_contra = TypeVar("T_contra", contravariant=True)
 
 
 class Promise(Protocol[T_contra]):
-    """Gets the outcome of a call, such as an asyncio.Future."""
+    """An object that receives the outcome of a call. An asyncio.Future is one example."""
 
     def done(self) -> bool:
-        """Whether no caller waits any more."""
+        """Whether the caller has stopped waiting for the outcome."""
 
     def set_result(self, result: T_contra, /) -> None:
         """Pass the outcome to the caller."""
 
 
 class Request(Protocol):
-    """A call, or a part of it, that has at most one place in a queue."""
+    """Something that a connection can queue and send, such as an acquire, release or probe."""
 
-    #: The connection whose queue it is in, or that sent it.
+    #: The connection that has queued or sent this request.
     connection: Connection | None
-    #: The session in which it was sent, until it is answered.
+    #: The session that sent this request, until the reply arrives.
     session: Session[Request] | None
 
     def send(self, session: Session[Request], now: float) -> bytes:
@@ -44,7 +44,7 @@ class Request(Protocol):
     def answered(
         self, session: Session[Request], op: int, value: int, since: Moment, now: float
     ) -> None:
-        """Handle the reply. The server has decided it after `since`."""
+        """Handle the reply. `since` is a lower bound for when the server decided it."""
 
     def lost(self, session: Session[Request] | None, now: float) -> None:
         """Handle the loss of the connection. Without a session, the request was not sent."""
@@ -72,5 +72,5 @@ def is_not_serving(op: int, value: int) -> bool:
 
 
 def was_not_taken(op: int, value: int) -> bool:
-    """Whether the node changed nothing because it is not the leader."""
+    """Whether the node changed nothing, because it isn't the leader or isn't serving."""
     return op == wire.MOVED or is_not_serving(op, value)

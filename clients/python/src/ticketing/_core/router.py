@@ -1,4 +1,4 @@
-"""Chooses the connection for a request, and says why there is none. BEHAVIOUR.md, "Connections"."""
+"""Chooses a request's connection, or explains why none is usable. BEHAVIOUR.md, "Connections"."""
 
 from __future__ import annotations
 
@@ -74,7 +74,7 @@ class Router:
         self.named_leader: int = wire.NO_SLOT
         #: The position of the connection that took the last request, or of the next one in turn.
         self._turn = 0
-        #: The result of choose(), until something changes.
+        #: The cached result of choose(), or None if it must be recomputed.
         self._current: Connection | None = None
         self._last_failure = ""
         #: Whether the last completed handshake was refused.
@@ -111,16 +111,16 @@ class Router:
         return sorted(self._waiting, key=attrgetter("began_at"))
 
     def next_enqueue_time(self, now: float) -> int:
-        """Return the time in µs of an acquire that is first sent. No two are equal."""
+        """Return a strictly increasing timestamp, in µs, for an acquire's first request."""
         time, last = int(now * 1e6), self._last_enqueue_time
         self._last_enqueue_time = time = time if time > last else last + 1
         return time
 
     def hint_time(self, now: float) -> int:
-        """Return the present in µs for a queue position hint. No enqueue time is later."""
+        """Return the current time in µs for a position hint, never before the last enqueue time."""
         return max(int(now * 1e6), self._last_enqueue_time)
 
-    # Choices.
+    # Choosing a connection.
 
     def choose(self) -> Connection | None:
         """Return the leader's connection if it is usable, otherwise the one whose turn it is."""
@@ -131,8 +131,8 @@ class Router:
     def choose_besides(self, silent: Sequence[Session[Request]]) -> Connection | None:
         """Choose like choose(), but prefer connections without an unanswered attempt.
 
-        Otherwise it prefers the connection whose attempt is the oldest. silent has the sessions in
-        the order of the attempts.
+        `silent` lists the sessions with an unanswered attempt, oldest first. If it includes every
+        usable connection, the one with the oldest attempt is chosen.
         """
         in_turn = (*self.connections[self._turn :], *self.connections[: self._turn])
         chosen = min(
@@ -156,7 +156,7 @@ class Router:
         """Whether the token was refused, and no connection is usable."""
         return self._refused and not self.any_usable()
 
-    # What the connections learn.
+    # Events from the connections.
 
     def claim(self, connection: Connection, slot: int) -> None:
         """Give a connection the slot of its hello. Raises ProtocolError if the slot is in use."""
@@ -182,7 +182,7 @@ class Router:
                     other.doubt(now)
 
     def _set_leader(self, slot: int, now: float) -> None:
-        """Store the leader's slot from a reply, and hurry the connections that may lead to it."""
+        """Record the leader's slot, and reconnect early to any address that may be the leader's."""
         self.named_leader = slot
         self._leader = None if slot == wire.NO_SLOT else slot
         self._current = None
@@ -198,7 +198,7 @@ class Router:
                 self._pass_over(connection)
 
     def _pass_over(self, connection: Connection) -> None:
-        """Send no more requests over a connection that does not serve them."""
+        """Stop preferring a connection that has failed or refused a request."""
         if connection.slot == self._leader:
             self._leader = None
         if connection is self.connections[self._turn]:
@@ -213,7 +213,7 @@ class Router:
         """Record a completed handshake, and continue the calls that wait for it."""
         self._events.connected(connection.address)
         self._refused = False
-        self._current = None  # It can be the leader's.
+        self._current = None  # Choose again, because the new connection may be the leader's.
         for call in self.waiting_calls():
             self.stop_waiting(call)
             call.dispatch(now)
@@ -225,7 +225,7 @@ class Router:
         self._pass_over(connection)
 
     def close_silent(self, since: float, now: float) -> None:
-        """Close all connections that have received nothing since then."""
+        """Close the connections that have received nothing after the time `since`."""
         for connection in self.connections:
             session = connection.session
             if session is not None and session.may_be_suspected and connection.is_silent(since):
@@ -246,7 +246,10 @@ class Router:
         return NotConnectedError(f"no server could be reached: {'; '.join(reasons)}")
 
     def leaderless(self, slot: int) -> TicketingError:
-        """Return the error of a call whose last answer named this leader, or NO_SLOT."""
+        """Return the error for a call that reached no leader.
+
+        `slot` is the leader that the last reply named, or NO_SLOT if it named none.
+        """
         if not self.any_usable():
             return self.unreachable()  # The last answer is out of date, and would hide the cause.
         missing = [

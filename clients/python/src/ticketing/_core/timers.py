@@ -1,4 +1,4 @@
-"""The time of an engine: its clocks, durations and deadlines."""
+"""An engine's clocks and timers."""
 
 from __future__ import annotations
 
@@ -11,7 +11,10 @@ from .._limits import Timing
 
 
 class Clocks(NamedTuple):
-    """The monotonic clock can stand still while the machine is suspended, unlike the wall clock."""
+    """The two clocks whose difference reveals that the machine was suspended.
+
+    The monotonic clock can stand still during a suspension, while the wall clock keeps running.
+    """
 
     monotonic: Callable[[], float] = _clocks.monotonic
     wall: Callable[[], float] = _clocks.wall
@@ -21,14 +24,14 @@ class TimerOwner(Protocol):
     """An object with at most one deadline."""
 
     def expired(self, now: float) -> None:
-        """Handle the end of the deadline."""
+        """Called when the deadline has passed."""
 
 
 class Timers:
     """The deadlines of all owners.
 
-    Nearly all are cancelled long before they pass. So they are not sorted: all are looked at when
-    the earliest may have passed.
+    Nearly all deadlines are cancelled long before they pass, so they aren't kept sorted. Instead,
+    expire() scans them all when the earliest may have passed.
     """
 
     __slots__ = ("_deadlines", "clocks", "earliest", "timing")
@@ -37,7 +40,7 @@ class Timers:
         self.timing: Final = timing
         self.clocks: Final = clocks
         self._deadlines: dict[TimerOwner, float] = {}
-        #: No deadline is earlier. It can belong to a cancelled one.
+        #: A lower bound for all deadlines. It may come from a deadline that was cancelled.
         self.earliest = inf
 
     def set(self, owner: TimerOwner, at: float) -> None:
@@ -47,7 +50,7 @@ class Timers:
             self.earliest = at
 
     def bring_forward(self, owner: TimerOwner, at: float) -> None:
-        """Make a deadline earlier, if it is later."""
+        """Move the owner's deadline to `at`, if that is earlier."""
         if at < self._deadlines[owner]:
             self.set(owner, at)
 
@@ -61,7 +64,7 @@ class Timers:
         self.earliest = inf
 
     def owners(self) -> list[TimerOwner]:
-        """Return all that have a deadline."""
+        """Return all owners that have a deadline."""
         return list(self._deadlines)
 
     def expire(self, now: float) -> None:
@@ -71,7 +74,7 @@ class Timers:
         deadlines = self._deadlines
         passed = [(at, owner) for owner, at in deadlines.items() if at <= now]
         for at, owner in sorted(passed, key=lambda entry: entry[0]):
-            if deadlines.get(owner) == at:  # An earlier owner can have changed it.
+            if deadlines.get(owner) == at:  # An earlier callback may have changed this deadline.
                 del deadlines[owner]
                 owner.expired(now)
         self.earliest = min(deadlines.values(), default=inf)

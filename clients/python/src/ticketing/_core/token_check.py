@@ -9,7 +9,8 @@ from typing import Final
 from .router import Router
 from .timers import Timers
 
-#: The checks of many calls happen together this often, because each wake-up looks at all deadlines.
+#: Token checks are aligned to this many ticks per second, so that many calls share a wake-up. Each
+#: wake-up has to scan all deadlines.
 _STEPS_PER_SECOND: Final = 8
 
 
@@ -25,7 +26,7 @@ class TokenCheck:
         refused: Callable[[float], None],
         passed: Callable[[float], None],
     ) -> None:
-        """Create it with the function that ends the call, and one for a call that goes on."""
+        """Create a check that calls `refused` if the token was refused, and `passed` if not."""
         self._router = router
         self._timers = timers
         self._refused = refused
@@ -37,7 +38,7 @@ class TokenCheck:
         self._timers.set(self, math.ceil(at * _STEPS_PER_SECOND) / _STEPS_PER_SECOND)
 
     def expired(self, now: float) -> None:
-        """End the call, or check again later."""
+        """End the call if the client token was refused, or else check again later."""
         if self._router.is_locked_out():
             self._refused(now)
         else:

@@ -1,4 +1,4 @@
-"""Tells an outage from a healthy standby. BEHAVIOUR.md, "A long wait that no server takes"."""
+"""Warns of an outage during a long wait. BEHAVIOUR.md, "A long wait that no server takes"."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from .router import Router
 
 
 class WaitWarning:
-    """Warns of long waits that no server takes. All calls of a broker share its pause."""
+    """Logs a warning if a long wait is in no server's queue. It is rate-limited per broker."""
 
     __slots__ = ("_log", "_quiet_until", "_router", "_timing")
 

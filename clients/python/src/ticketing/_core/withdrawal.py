@@ -26,7 +26,7 @@ class SentAcquire(Protocol):
 
 
 class _Withdrawal:
-    """Withdraws an acquire over its own connection. It is sent once."""
+    """Withdraws an acquire over the connection that sent it. This request isn't retried."""
 
     __slots__ = ("_ended", "_request_id", "connection", "session")
 
@@ -65,7 +65,7 @@ class Withdrawals:
         background: BackgroundRetries,
         ended: Callable[[float], None],
     ) -> None:
-        """Create it with a function that gets the time whenever a withdrawal has ended."""
+        """Create an empty set. `ended` is called with the time whenever a withdrawal ends."""
         self._router = router
         self._timers = timers
         self._background = background
@@ -81,11 +81,11 @@ class Withdrawals:
 
     @property
     def kept_count(self) -> int:
-        """The ended acquires that an older server keeps in its queue. They count as pending."""
+        """How many abandoned acquires an old server still has queued. They count as pending."""
         return len(self._kept)
 
     def withdraw(self, acquire: SentAcquire) -> None:
-        """Withdraw an acquire over its own connection.
+        """Withdraw an acquire over the connection that sent it.
 
         If its session has ended, the acquire is already being withdrawn over other connections.
         """
