@@ -31,6 +31,7 @@ def celery_task(job_key: str) -> CeleryTask | None:
     task = celery.current_app.current_worker_task if getattr(celery, "current_task", None) else None
     if task is None or task.request.id is None:
         return None
+
     begun = _BEGUN_JOBS.setdefault(task.request, set())
     return CeleryTask(task.request.id, bool(task.request.retries) and job_key not in begun, begun)
 
@@ -44,6 +45,7 @@ def give_own_name(wrapper: Callable[..., Any], key: str, caller: FrameType | Non
     bare = _find(wrapper.__module__, wrapper.__qualname__)
     if bare is None or _innermost(bare) is not _innermost(wrapper):
         return
+
     namespace = vars(sys.modules[wrapper.__module__])
     if inspect.isfunction(bare) and caller is not None and caller.f_locals is namespace:
         # The wrapper is recreated whenever the module is imported, so it can be found by name. Set

@@ -64,9 +64,11 @@ class BackgroundLog(Log):
         """Log a message soon, with the caller's context variables."""
         if not _LOGGER.isEnabledFor(level):
             return
+
         write = partial(_LOGGER.log, level, message, *arguments, exc_info=exc_info)
         is_late = not threading.main_thread().is_alive()
         self._backlog.append(_Message(partial(copy_context().run, write), is_late))
+
         if self._writing.acquire(blocking=False) and not self._start(is_late):
             self._write(takes_late=True)
 

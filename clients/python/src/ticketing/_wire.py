@@ -172,12 +172,14 @@ def decode_reply(data: bytes, offset: int, voters: int) -> tuple[int, int, int, 
     """
     if offset == len(data):
         return None
+
     op = data[offset]
     layout = _REPLIES.get(op)
     if layout is None:
         raise ProtocolError(f"unknown reply opcode {op}")
     if op == LEADER and voters == 0:
         raise ProtocolError("leader announcement outside cluster mode")
+
     body_size = layout.size - _HEAD_SIZE_BYTES
     end = offset + layout.size
     if end > len(data):
@@ -185,6 +187,7 @@ def decode_reply(data: bytes, offset: int, voters: int) -> tuple[int, int, int, 
         if len(head) < _HEAD_SIZE_BYTES - 1 or int.from_bytes(head, "big") == body_size:
             return None
         raise ProtocolError(_WRONG_SIZE)
+
     value = 0
     if layout is _PLAIN:
         _, size, request_id = layout.unpack_from(data, offset)
@@ -199,6 +202,7 @@ def decode_reply(data: bytes, offset: int, voters: int) -> tuple[int, int, int, 
         _, size, value = layout.unpack_from(data, offset)
         request_id = 0
         _check_byte(op, value, voters)
+
     if size != body_size:
         raise ProtocolError(_WRONG_SIZE)
     return op, request_id, value, end
@@ -243,12 +247,14 @@ class Identity(NamedTuple):
                 f"handshake: server speaks another wire version ({version}, expected {_VERSION}); "
                 f"{VERSION_REMEDY}"
             )
+
         if mode != int(self.voters > 0):
             raise ProtocolError(f"handshake: the server runs in the other mode; {_MODE_REMEDY}")
         if slot not in (range(self.voters) or (NO_SLOT,)):
             raise ProtocolError(
                 f"handshake: the server's slot {slot} is outside the cluster; {_MODE_REMEDY}"
             )
+
         message = _PROOF_DOMAIN + hello[8:11] + self.fingerprint + hello[11:]
         # Avoid hmac.digest(). It releases the GIL, so a fork could copy an OpenSSL lock while it is
         # held.

@@ -109,6 +109,7 @@ class run_once:  # noqa: N801 - It is used as a decorator.
         self._key = key_of(prefix, name)
         self._name = prefix + name
         self._hold_min = check_seconds("hold_min", hold_min)
+
         self._job = LockRequest(
             (self._key,), wait=0, lease=lease, hold_max=None if hold_max == lease else hold_max
         )
@@ -120,6 +121,7 @@ class run_once:  # noqa: N801 - It is used as a decorator.
             lease=min(math.ceil(hold_min), LEASE_SECONDS_MAX),
             hold_max=HOLD_SECONDS_MAX if hold_min > LEASE_SECONDS_MAX else None,
         )
+
         #: The current run, by process id, so that a forked child ignores its parent's run.
         self._running: dict[int, object] = {}
 
@@ -154,11 +156,13 @@ class run_once:  # noqa: N801 - It is used as a decorator.
             ticket = acquire_in_turn(broker, self._job_request(task))
         except TimeoutError:
             return self._skip_unless_retry(task)
+
         with ticket, self._alone() as is_alone, contextlib.ExitStack() as on_failure:
             if not is_alone:
                 return self._skip_unless_retry(task)
             if self._hold_min and not self._mark(broker, task, on_failure):
                 return self._skip()
+
             with _running(ticket):
                 result = self._finished(work(), is_async=False)
             on_failure.pop_all()
@@ -170,12 +174,14 @@ class run_once:  # noqa: N801 - It is used as a decorator.
             ticket = await acquire_in_turn_async(broker, self._job_request(task))
         except TimeoutError:
             return self._skip_unless_retry(task)
+
         async with ticket, contextlib.AsyncExitStack() as on_failure:
             with self._alone() as is_alone:
                 if not is_alone:
                     return self._skip_unless_retry(task)
                 if self._hold_min and not await self._mark_async(broker, task, on_failure):
                     return self._skip()
+
                 with _running(ticket):
                     result = self._finished(await work(), is_async=True)
                 on_failure.pop_all()
@@ -195,6 +201,7 @@ class run_once:  # noqa: N801 - It is used as a decorator.
             if (marker := _take(broker, self._marker_request(task))) is None:
                 return False
             self._keep(marker)
+
         if task is None:
             return True
         if (claim := _take(broker, self._claim_request(task))) is not None:
@@ -209,6 +216,7 @@ class run_once:  # noqa: N801 - It is used as a decorator.
             if (marker := await _take_async(broker, self._marker_request(task))) is None:
                 return False
             self._keep(marker)
+
         if task is None:
             return True
         if (claim := await _take_async(broker, self._claim_request(task))) is not None:
@@ -271,12 +279,14 @@ class run_once:  # noqa: N801 - It is used as a decorator.
             is_pending = not result.done()
         else:  # Let an async job return awaitables other than coroutines, such as ORM models.
             is_pending = isinstance(result, Coroutine if is_async else Awaitable)
+
         if inspect.isgenerator(result) or inspect.isasyncgen(result):
             remedy = "consume it inside the job, for example with list()"
         elif is_pending:
             remedy = "put run_once on an async def that awaits it, and give it an AsyncBroker"
         else:
             return result
+
         if inspect.iscoroutine(result):
             result.close()
         elif asyncio.isfuture(result):
@@ -354,6 +364,7 @@ async def _take_async(broker: AsyncBroker, request: LockRequest) -> AsyncTicket 
 def _running(ticket: Ticket | AsyncTicket) -> Iterator[None]:
     if ticket.remaining <= 0:  # The lease ran out while the marker was being acquired.
         raise InsufficientLeaseError
+
     held = Held(ticket)
     before = _CURRENT.set(ticket)
     try:

@@ -43,6 +43,7 @@ def ticketing_server(
         for name in VARIABLES:
             monkeypatch.delenv(name, raising=False)
         monkeypatch.setenv(URL, server.url)
+
         own = parse_url(server.url)
         for kept in list(_KEPT):
             kept._move_to(own)

@@ -73,13 +73,16 @@ class DevServer:
         """
         if nodes not in (1, 3, 5):
             raise ValueError(f"nodes {nodes!r}: it must be 1, 3 or 5")
+
         path = _find_program() if program is None else os.fspath(program)
         command = [path, "dev", "--stop-with-input"]
         command += ["--nodes", str(nodes)] if nodes != 1 else []
         command += ["--tls"] if tls else []
         command += ["--long-holds"] if long_holds else []
+
         self._owner = Owner()
         self._brokers: list[Broker] = []
+
         # A file never blocks the server, as a full pipe would.
         with tempfile.TemporaryFile() as log:
             try:
@@ -89,6 +92,7 @@ class DevServer:
             except OSError as error:
                 raise DevServerError(f"cannot run {path}: {error.strerror}; {_REMEDY}") from error
             _RUNNING.add(self)
+
             try:
                 line = self._first_line()
             except BaseException:
@@ -97,6 +101,7 @@ class DevServer:
             if line is None or not line.startswith(f"{URL}="):
                 self.close()
                 raise DevServerError(f"`{path} dev` {self._failure(line)}:\n{_end_of(log)}")
+
         self._url = line.removeprefix(f"{URL}=").rstrip()
 
     @property
@@ -116,6 +121,7 @@ class DevServer:
         """
         if self._process.returncode is not None:
             raise DevServerError("the server is closed; start a new one")
+
         broker = Broker.from_url(self._url, pending_limit=pending_limit, listener=listener)
         self._brokers.append(broker)
         return broker
@@ -148,10 +154,12 @@ class DevServer:
         threading.Thread(
             target=_read_output, args=(self._process.stdout, lines), name=_PROGRAM, daemon=True
         ).start()
+
         try:
             line = lines.get(timeout=_START_SECONDS_MAX)
         except queue.Empty:
             return None
+
         # Let the server exit by itself, so that our signal doesn't replace its exit status.
         if not line:
             with contextlib.suppress(subprocess.TimeoutExpired):
@@ -170,6 +178,7 @@ class DevServer:
         assert process.stdin is not None
         process.stdin.close()
         _RUNNING.discard(self)
+
         # On Windows, terminate() would kill the server before it has cleaned up.
         if sys.platform != "win32":
             process.terminate()
@@ -206,6 +215,7 @@ def _find_program() -> str:
     with contextlib.suppress(importlib.metadata.PackageNotFoundError):
         files = importlib.metadata.files(_PROGRAM) or ()
         places[:0] = [str(file.locate()) for file in files if file.name == name]
+
     for place in (*places, name):
         if found := shutil.which(place):
             return found

@@ -44,6 +44,7 @@ class Dialer:
         self._epoch = connection.epoch
         self._connector = connector
         self._connected = connected
+
         self._untried = deque(connection.found)
         #: The sockets that are connecting, each with its deadline.
         self._attempts: dict[socket.socket, float] = {}
@@ -60,6 +61,7 @@ class Dialer:
                 break
             except OSError as error:
                 self._failure = connect_failure(error)
+
         self._next_at = now + self._timers.timing.connect_stagger if self._untried else inf
         self._wait(now)
 
@@ -70,6 +72,7 @@ class Dialer:
                 del self._attempts[tcp]
                 self._connector.abort(tcp)
                 self._failure = connect_timeout(self._timers.timing)
+
         if now >= self._next_at or not self._attempts:
             self.advance(now)
         else:

@@ -80,6 +80,7 @@ class ForkGuard:
         with self.step:
             began = monotonic()
             self._look_ups.append(began)
+
         try:
             yield
         finally:
@@ -100,6 +101,7 @@ class ForkGuard:
         called_at = monotonic()
         self._forking.acquire()
         self.step.acquire()
+
         while self._look_ups and not _is_starting_subprocess():
             left = min(self._look_ups[-1], called_at) + FORK_WAIT_SECONDS_MAX - monotonic()
             if left <= 0:

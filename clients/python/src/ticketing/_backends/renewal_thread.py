@@ -32,6 +32,7 @@ class RenewalThread:
         self._loop = loop
         settings = dataclasses.replace(settings, listener=None)
         self.backend = ThreadBackend(settings, engine.timers.timing)
+
         self._has_connected = False
         self._look_at = inf
         #: Whether the loop has been asked for a sign of life, and has not given it yet.
@@ -69,6 +70,7 @@ class RenewalThread:
         if self._loop.is_closed() or self._served.closed:
             self.backend.stop()
             return
+
         holds = self._served.holds
         overdue = [hold for hold in holds if hold.overdue_at <= now]
         if overdue and not self._awaits_loop:
@@ -76,6 +78,7 @@ class RenewalThread:
         elif self._loop.is_running():
             for hold in overdue:
                 self._renew(hold, now)
+
         if holds:
             soonest = now + self.backend.engine.timers.timing.loop_answer
             self._look_by(max(soonest, min(hold.overdue_at for hold in holds)))
@@ -90,6 +93,7 @@ class RenewalThread:
         if hold in self._helped:
             return
         self._helped.add(hold)
+
         engine = self.backend.engine
         if not self._has_connected:
             self._has_connected = True

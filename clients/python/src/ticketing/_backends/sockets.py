@@ -24,10 +24,12 @@ def open_socket(family: int, kind: int, protocol: int) -> socket.socket:
     tcp = socket.socket(family, kind, protocol)
     _SOCKETS.add(tcp)
     tcp.setblocking(False)
+
     tcp.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
     for name, value in _KEEPALIVE.items():
         with contextlib.suppress(AttributeError, OSError):
             tcp.setsockopt(socket.IPPROTO_TCP, getattr(socket, name), value)
+
     tcp.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
     return tcp
 

@@ -48,6 +48,7 @@ def check_client_name(value: object, source: str) -> bytes:
         problem = f"has {len(name)} bytes"
     else:
         return b"" if name.lower() == b"off" else name
+
     raise InvalidInputError(
         f"{source} {problem}; give a name of 1 to {CLIENT_NAME_SIZE_BYTES_MAX} bytes of UTF-8, "
         'or "off" to send no name'
@@ -82,6 +83,7 @@ def _program() -> str:
     module = getattr(getattr(main, "__spec__", None), "name", None) or _starting_module()
     if isinstance(module, str) and module != "__main__":
         return module.removesuffix(".__main__")
+
     # sys.executable is derived from argv[0], so it may be a process title instead of a file.
     interpreter = sys.executable if os.path.isfile(sys.executable or "") else ""
     path = PurePath(str(getattr(main, "__file__", None) or interpreter))

@@ -33,6 +33,7 @@ def read_environment(environment: Mapping[str, str]) -> Target:
     """Combine TICKETING_URL with the other variables, and raise if they contradict each other."""
     url = _read(environment, URL, str)
     base = None if url is None else parse_url(environment[URL], URL)
+
     mode = _read(environment, _TLS, _mode)
     ca = _read(environment, _CA, str)
     given = Target(
@@ -44,12 +45,15 @@ def read_environment(environment: Mapping[str, str]) -> Target:
         ca=ca,
         server_name=_read(environment, _SERVER_NAME, str),
     )
+
     for one, other in ((_TOKEN, _TOKEN_FILE), (_TLS, _CA)):
         if one in environment and other in environment:
             raise InvalidInputError(f"{one} and {other} exclude each other; unset one of them")
+
     if base is not None:
         _check_agreement(base, given, mode)
         return _completed(base, given)
+
     if given.server_name and given.tls == "off":
         raise InvalidInputError(f"{_SERVER_NAME} needs TLS; unset it, or set {_TLS} or {_CA}")
     return replace(given, addresses=given.addresses or (Address("127.0.0.1", PORT_DEFAULT),))
@@ -59,6 +63,7 @@ def _read(environment: Mapping[str, str], name: str, parse: Callable[[str], T]) 
     text = environment.get(name)
     if text is None:
         return None
+
     check_size(text, name)
     if name not in (_TOKEN, _TOKEN_FILE, _CA):
         text = cleaned(text)
@@ -66,6 +71,7 @@ def _read(environment: Mapping[str, str], name: str, parse: Callable[[str], T]) 
         raise InvalidInputError(f"{name} is empty; give it a value, or unset it")
     if name not in (URL, _TOKEN) and "://" in text:
         raise InvalidInputError(f"{name} is a URL; set {URL} instead")
+
     try:
         return parse(text)
     except InvalidInputError as error:
@@ -100,6 +106,7 @@ def _check_agreement(url: Target, given: Target, mode: Tls | None) -> None:
         _SERVER_NAME: given.server_name
         and (is_plain or differ(given.server_name, url.server_name)),
     }
+
     for name, contradicts in contradictions.items():
         if contradicts:
             raise InvalidInputError(f"{name} contradicts {URL}; unset one of them")

@@ -12,10 +12,12 @@ def check_key(key: str) -> bytes:
     """Check a key and return its bytes."""
     if not isinstance(key, str):
         raise InvalidInputError(f"a key must be a str, not {type(key).__name__}")
+
     try:
         raw = key.encode()
     except UnicodeEncodeError as error:
         raise InvalidInputError("a key is valid Unicode; this one has a lone surrogate") from error
+
     has_valid_size = limits.KEY_SIZE_BYTES_MIN <= len(raw) <= limits.KEY_SIZE_BYTES_MAX
     if not has_valid_size or " " in key or "\n" in key or "\r" in key:
         raise InvalidInputError(

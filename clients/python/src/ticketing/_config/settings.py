@@ -92,14 +92,17 @@ class Settings:
                 "give 1 address and no fingerprint for a single server, or 3 or 5 addresses "
                 "and a fingerprint for a cluster"
             )
+
         if server_hostname is not None and not isinstance(server_hostname, str):
             raise InvalidInputError(f"server_hostname must be a str, not {server_hostname!r}")
         if server_hostname is not None and ssl is False:
             raise InvalidInputError(
                 "server_hostname without ssl: enable ssl, or remove server_hostname"
             )
+
         secret = check_token(token)
         parsed = tuple(_address(text, secret) for text in listed)
+
         if not isinstance(pending_limit, int):
             raise InvalidInputError(f"pending_limit must be an int, not {pending_limit!r}")
         if not 1 <= pending_limit <= limits.PENDING_LIMIT_MAX:
@@ -108,6 +111,7 @@ class Settings:
             )
         if listener is not None and not isinstance(listener, Listener):
             raise InvalidInputError(f"listener must be a ticketing.Listener, not {listener!r}")
+
         return cls(
             parsed,
             Domain(None if fingerprint is None else _fingerprint(fingerprint)),
@@ -126,6 +130,7 @@ def _listed(addresses: str | Sequence[str]) -> list[str]:
         raise InvalidInputError(
             f"addresses must be a str or a list of them, not this {type(addresses).__name__}"
         )
+
     # Don't quote a URL in the error, because it may contain a token.
     if any("://" in text or "@" in text for text in listed):
         raise InvalidInputError(
@@ -158,6 +163,7 @@ def _context(ssl: bool | str | os.PathLike[str] | _ssl.SSLContext) -> _ssl.SSLCo
         return ssl
     if isinstance(ssl, bool):
         return lenient(_ssl.create_default_context()) if ssl else None
+
     if not isinstance(ssl, (str, os.PathLike)):
         raise InvalidInputError(
             "ssl must be True, False, the path of a CA file or an ssl.SSLContext, "
@@ -202,6 +208,7 @@ def _address(text: str, token: bytes) -> Address:
         f"address {text!r} is invalid; write it as host:port, and an IPv6 address in brackets: "
         f"[::1]:{limits.PORT_DEFAULT}"
     )
+
     text = text.strip()
     has_port = ":" in text and not text.endswith("]")
     host, digits = text.rsplit(":", 1) if has_port else (text, str(limits.PORT_DEFAULT))
@@ -213,9 +220,11 @@ def _address(text: str, token: bytes) -> Address:
             raise invalid from error
     elif not host or any(character in host for character in ":[], /"):
         raise invalid
+
     port = int(digits) if digits.isascii() and digits.isdecimal() and len(digits) <= 5 else 0
     if not 1 <= port <= 65535:
         raise invalid
+
     if not token and not is_loopback(host):
         raise InvalidInputError(
             f"address {text} without a token: give the server's client token; only loopback "
@@ -304,6 +313,7 @@ def _check_wait(wait: float | None, wait_max: float | None) -> int:
             f"wait {wait} s: it must be 0 to {limits.WAIT_SECONDS_MAX} s; "
             "use wait_max to wait longer"
         )
+
     seconds = wait if wait_max is None else wait_max
     if seconds is None:
         raise InvalidInputError("an acquire needs wait or wait_max; give one of them in seconds")
@@ -336,6 +346,7 @@ def _check_terms(
             f"hold_max {hold_max} s: it must be whole seconds, from the lease of {lease} s to "
             f"{limits.HOLD_SECONDS_MAX} s (30 days)"
         )
+
     terms = Terms(whole_wait, int(lease), float(budget), int(hold_max or 0), bool(wait_max))
     if isinstance(wait, AdapterWait):
         terms = terms._replace(turn_wait=turn_seconds(wait))

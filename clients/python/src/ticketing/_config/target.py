@@ -36,6 +36,7 @@ class Target:
                 "the URL has another token, or a token_file, beside the argument token; "
                 "remove one of them"
             )
+
         if context is not None and not isinstance(context, ssl.SSLContext):
             raise InvalidInputError(
                 f"ssl beside a URL must be an ssl.SSLContext, not {type(context).__name__}; "
@@ -45,6 +46,7 @@ class Target:
             raise InvalidInputError(
                 "the argument ssl contradicts the URL; remove it, or use ticketings:// without ca"
             )
+
         return replace(self, token=secret, context=context)
 
     def check(self) -> None:
@@ -58,6 +60,7 @@ class Target:
             raise InvalidInputError(
                 "a single server has no fingerprint: remove it, or name all nodes of the cluster"
             )
+
         has_token = self.token is not None or self.token_file is not None
         if not has_token and not all(is_loopback(address.host) for address in self.addresses):
             raise InvalidInputError(

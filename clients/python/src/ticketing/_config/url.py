@@ -46,14 +46,17 @@ def _parse(url: str) -> Target:
         raise InvalidInputError(
             "it has a #, a space or a control character; write them as %23, %20 and so on"
         )
+
     rest, _, query = rest.partition("?")
     authority, _, path = rest.partition("/")
     if path:
         raise InvalidInputError("it has a path; remove it, or write a / in the token as %2F")
+
     escaped, at, hosts = authority.rpartition("@")
     if at and not escaped:
         raise InvalidInputError("the token before the @ is empty; give it, or remove the @")
     token = check_token(_unescaped(escaped, "the token")) if at else None
+
     addresses = parse_hosts(hosts)
     values = _parameters(query)
     has_tls = scheme.lower() == "ticketings"
@@ -61,6 +64,7 @@ def _parse(url: str) -> Target:
         raise InvalidInputError("ca and server_name need TLS; begin with ticketings://")
     if token is not None and "token_file" in values:
         raise InvalidInputError("it has a token and a token_file; remove one of them")
+
     return Target(
         addresses,
         tls="ca" if "ca" in values else "system" if has_tls else "off",
@@ -107,6 +111,7 @@ def _address(text: str) -> Address:
                 "a host is missing or invalid; write an IP address, or a name of letters, digits, "
                 "'.', '-' and '_'"
             )
+
     host, port = match.groups(str(PORT_DEFAULT))
     if not re.fullmatch("[0-9]{1,5}", port) or not 1 <= int(port) <= _PORT_MAX:
         raise InvalidInputError(
@@ -137,6 +142,7 @@ def _parameters(query: str) -> dict[str, str]:
         if not value:
             raise InvalidInputError(f"the parameter {name} is empty; give a value, or remove it")
         values[name] = _unescaped(value, f"the parameter {name}")
+
     for name in values.keys() & ("fingerprint", "server_name"):
         values[name] = cleaned(values[name])
     if "server_name" in values and (

@@ -46,6 +46,7 @@ class LivenessCheck:
         session = self._connection.session
         if session is None or not session.may_be_suspected:
             return
+
         asked_at = session.asked_at
         is_overdue = asked_at is not None and now >= asked_at + self._timers.timing.liveness_timeout
         if self._suspects:

@@ -48,12 +48,15 @@ class Prober:
         session = self._watched.session
         if session is None or not session.answers_probes:
             return
+
         since = session.undecided_since()
         if since is None:
             return
+
         is_due = now >= since + pause
         self._watches = True
         self._timers.set(self, (now if is_due else since) + pause)
+
         if is_due and self.connection is None:
             self._submit(now)
         elif is_due and now >= self._asked_at + self._timers.timing.answer_grace:

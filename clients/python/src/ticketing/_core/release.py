@@ -49,6 +49,7 @@ class ReleaseCall:
         self.granted_at = granted_at
         #: The first caller's context. It is dropped at the end, because it may refer to tickets.
         self.context = context
+
         #: True if the lock was released, False if it was no longer held, and None while pending or
         #: after an error. Keeping the error would keep the ticket alive through its traceback.
         self.outcome: bool | None = None
@@ -99,9 +100,11 @@ class ReleaseCall:
         """Pass the outcome to all callers."""
         if not isinstance(outcome, TicketingError):
             self.outcome = outcome
+
         waiters, self._waiters = self._waiters, None
         for promise in waiters or ():
             if not promise.done():
                 promise.set_result(outcome)
+
         self._owner.release_ended(self, outcome, now)
         self.context = None

@@ -64,11 +64,13 @@ class Router:
             )
             for slot, address in enumerate(addresses)
         )
+
         self._token = settings.token
         self._events = events
         self._waiting: dict[WaitingCall, None] = {}
         #: The latest time at which an acquire was first sent, in µs.
         self._last_enqueue_time = 0
+
         self._leader: int | None = None
         #: The slot in the last MOVED or LEADER. It stays when that node cannot be reached.
         self.named_leader: int = wire.NO_SLOT
@@ -76,6 +78,7 @@ class Router:
         self._turn = 0
         #: The cached result of choose(), or None if it must be recomputed.
         self._current: Connection | None = None
+
         self._last_failure = ""
         #: Whether the last completed handshake was refused.
         self._refused = False
@@ -143,6 +146,7 @@ class Router:
             ),
             default=None,
         )
+
         self._current = None
         if chosen is not None:
             self._turn = self.connections.index(chosen)
@@ -252,11 +256,13 @@ class Router:
         """
         if not self.any_usable():
             return self.unreachable()  # The last answer is out of date, and would hide the cause.
+
         missing = [
             connection for connection in self.connections if connection.phase is not Phase.USABLE
         ]
         if slot == wire.NO_SLOT or self._reaches(slot) or not missing:
             return NoLeaderError()
+
         if (known := self._with_slot(slot)) is not None:
             missing = [known]
         addresses = " or ".join(str(connection.address) for connection in missing)

@@ -71,10 +71,12 @@ class Timers:
         """Call every owner whose deadline has passed, in the order of the deadlines."""
         if now < self.earliest:
             return
+
         deadlines = self._deadlines
         passed = [(at, owner) for owner, at in deadlines.items() if at <= now]
         for at, owner in sorted(passed, key=lambda entry: entry[0]):
             if deadlines.get(owner) == at:  # An earlier callback may have changed this deadline.
                 del deadlines[owner]
                 owner.expired(now)
+
         self.earliest = min(deadlines.values(), default=inf)

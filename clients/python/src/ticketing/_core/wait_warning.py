@@ -28,6 +28,7 @@ class WaitWarning:
         if seconds < self._timing.warning_delay or now < self._quiet_until:
             return
         self._quiet_until = now + self._timing.warning_pause
+
         cause = self._router.leaderless(self._router.named_leader)
         if was_busy and isinstance(cause, NoLeaderError):
             cause = BusyError()

@@ -92,6 +92,7 @@ class Withdrawals:
         connection, session = acquire.connection, acquire.session
         if connection is None or session is None or connection.session is not session:
             return
+
         withdrawal = _Withdrawal(acquire.request_id, self._remove)
         self._pending.add(withdrawal)
         connection.submit(withdrawal)
@@ -105,6 +106,7 @@ class Withdrawals:
         self.forget(acquire)
         if self._closed:
             return None
+
         keys = (lost.withdrawal_key,)
         loop = RetryLoop(self._router, self._timers, keys, acquire.request_id, withdraws=True)
 
