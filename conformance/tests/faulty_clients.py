@@ -30,7 +30,7 @@ BUGS = [
     Bug(
         name="hangs up before the TLS handshake",
         file="_backends/transport.py",
-        right="self._incoming, self._outgoing = ssl.MemoryBIO(), ssl.MemoryBIO()",
+        right="self._incoming = ssl.MemoryBIO()",
         wrong="raise OSError",
         scenario="tls/wrong-ca-1.3",
         failure="closed without a byte",

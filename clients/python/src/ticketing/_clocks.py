@@ -40,6 +40,8 @@ def wall() -> float:
 
 def faked_lead() -> float:
     """Return how far a faked time.monotonic() is ahead of the real one, or 0 if it is real."""
-    before, seen, after = monotonic(), time.monotonic(), monotonic()
+    before = monotonic()
+    seen = time.monotonic()
+    after = monotonic()
     is_real = before - _ROUNDING_SECONDS_MAX <= seen <= after + _ROUNDING_SECONDS_MAX
     return 0.0 if is_real else seen - after

@@ -74,7 +74,8 @@ class BackgroundLog(Log):
 
     def flush(self, seconds: float) -> None:
         """Wait up to `seconds` for the queued messages to be logged."""
-        end, joined = monotonic() + seconds, threading.current_thread()
+        end = monotonic() + seconds
+        joined = threading.current_thread()
         while (thread := self._thread) is not None and thread is not joined:
             thread.join(end - monotonic())
             joined = thread

@@ -151,7 +151,8 @@ class run_once:  # noqa: N801 - It is used as a decorator.
         return wrapper
 
     def _run(self, work: Callable[[], object]) -> object:
-        broker, task = self._broker_of(Broker), celery_task(self._key)
+        broker = self._broker_of(Broker)
+        task = celery_task(self._key)
         try:
             ticket = acquire_in_turn(broker, self._job_request(task))
         except TimeoutError:
@@ -169,7 +170,8 @@ class run_once:  # noqa: N801 - It is used as a decorator.
             return result
 
     async def _run_async(self, work: Callable[[], Awaitable[object]]) -> object:
-        broker, task = self._broker_of(AsyncBroker), celery_task(self._key)
+        broker = self._broker_of(AsyncBroker)
+        task = celery_task(self._key)
         try:
             ticket = await acquire_in_turn_async(broker, self._job_request(task))
         except TimeoutError:
@@ -309,7 +311,8 @@ class run_once:  # noqa: N801 - It is used as a decorator.
     @contextlib.contextmanager
     def _alone(self) -> Iterator[bool]:
         """Yield False if this process is still running the job, as it may after a lost lock."""
-        process, run = os.getpid(), object()
+        process = os.getpid()
+        run = object()
         try:
             yield self._running.setdefault(process, run) is run
         finally:

@@ -23,7 +23,8 @@ class Grant:
         """Create a grant whose lease counts from `since`, the earliest it can have begun."""
         self.token = token
         self.received_at = now
-        self._end = self._valid_before = since[0] + lease
+        self._end = since[0] + lease
+        self._valid_before = self._end
         self._lead = since[1]
         self._clocks = clocks
 

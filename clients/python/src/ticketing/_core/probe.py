@@ -80,7 +80,8 @@ class Prober:
         self, session: Session[Request], op: int, value: int, since: Moment, now: float
     ) -> None:
         """Handle a probe's reply, and stop probing if the server is too old to support probes."""
-        self.connection = self.session = None
+        self.connection = None
+        self.session = None
         # Keep probing a node that merely isn't the leader, because it may become the leader later.
         if op != wire.INDETERMINATE and not was_not_taken(op, value):
             session.withdrawal_answered(op)
@@ -88,4 +89,5 @@ class Prober:
 
     def lost(self, session: Session[Request] | None, now: float) -> None:
         """Forget the probe. It is never sent again."""
-        self.connection = self.session = None
+        self.connection = None
+        self.session = None

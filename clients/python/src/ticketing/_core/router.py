@@ -115,8 +115,10 @@ class Router:
 
     def next_enqueue_time(self, now: float) -> int:
         """Return a strictly increasing timestamp, in µs, for an acquire's first request."""
-        time, last = int(now * 1e6), self._last_enqueue_time
-        self._last_enqueue_time = time = time if time > last else last + 1
+        time = int(now * 1e6)
+        last = self._last_enqueue_time
+        time = time if time > last else last + 1
+        self._last_enqueue_time = time
         return time
 
     def hint_time(self, now: float) -> int:

@@ -89,7 +89,8 @@ class Withdrawals:
 
         If its session has ended, the acquire is already being withdrawn over other connections.
         """
-        connection, session = acquire.connection, acquire.session
+        connection = acquire.connection
+        session = acquire.session
         if connection is None or session is None or connection.session is not session:
             return
 
