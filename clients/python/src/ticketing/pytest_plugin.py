@@ -48,11 +48,11 @@ def ticketing_server(
         for kept in list(_KEPT):
             kept._move_to(own)
 
-        def note(broker: Broker, target: Target) -> None:
+        def record(broker: Broker, target: Target) -> None:
             if target.addresses == own.addresses:
                 _KEPT.add(broker)
 
-        monkeypatch.setattr(Broker, "_made_from_env", note)
+        monkeypatch.setattr(Broker, "_made_from_env", record)
         yield server
 
 

@@ -98,4 +98,4 @@ class RenewalThread:
         if not self._has_connected:
             self._has_connected = True
             engine.start(now)
-        engine.renew_aside(hold, now)
+        engine.renew_in_thread(hold, now)

@@ -185,7 +185,7 @@ class Router:
         if op == wire.LEADER and value == connection.slot:
             for other in self.connections:
                 if other is not connection:
-                    other.doubt(now)
+                    other.check_liveness(now)
 
     def _set_leader(self, slot: int, now: float) -> None:
         """Record the leader's slot, and reconnect early to any address that may be the leader's."""

@@ -22,9 +22,9 @@ class WaitWarning:
         self._log = log
         self._quiet_until = -inf
 
-    def check(self, key: bytes, untaken_since: float, now: float, *, was_busy: bool) -> None:
+    def check(self, key: bytes, outage_since: float, now: float, *, was_busy: bool) -> None:
         """Warn if a call has been in no server's queue for too long."""
-        seconds = now - untaken_since
+        seconds = now - outage_since
         if seconds < self._timing.warning_delay or now < self._quiet_until:
             return
         self._quiet_until = now + self._timing.warning_pause
