@@ -6,7 +6,7 @@
 
 With asyncio, use AsyncBroker instead. All times are in seconds.
 
-acquire() raises TimeoutError if the lock isn't granted in time. If you lose the lock during the
+acquire() raises TimeoutError if the lock isn't granted in time. If the lease ends during the
 work, the inner block raises LeaseEndedError when it ends. Both derive from TicketingError, whose
 retryable attribute says whether you can try again. Don't start the work after a failed acquire.
 """

@@ -21,7 +21,7 @@ class Listener:
     Override the methods that you need, and pass an instance to the broker as `listener`.
 
     The methods run in the event loop with AsyncBroker, and in the broker's thread with Broker, so
-    they must return quickly. A blocking call such as Broker.acquire() raises RuntimeError there.
+    they must return quickly. Calling that Broker's acquire() from them raises RuntimeError.
     """
 
     def connected(self, address: str) -> None:

@@ -109,7 +109,10 @@ class TokenRefusedError(Exception):
 
 
 def check_answer(op: int, value: int, kind: int) -> None:
-    """Raise unless reply `op` is a usable answer to a request with the different opcode `kind`."""
+    """Raise unless reply `op` is a usable answer to a request whose opcode is `kind`.
+
+    Call this only if the two opcodes differ.
+    """
     if kind not in (_REFUSABLE[value] if op == REFUSED else _ANSWERS.get(op, _NONE)):
         raise ProtocolError("reply of the wrong kind")
     if op == INDETERMINATE and kind in ACQUIRES:

@@ -72,8 +72,8 @@ class run_once:  # noqa: N801 - It is used as a decorator.
     seconds ago. Other failures to get the lock, such as NotConnectedError, are raised. If the lock
     ends during a run, the call raises LeaseEndedError after the job returns.
 
-    Celery's retry of a failed run is allowed even within hold_min. It waits up to `lease` seconds
-    for the lock, and then raises TimeoutError.
+    Celery's retry of a failed run is allowed even within hold_min. The retry raises TimeoutError if
+    it can't get the lock within `lease` seconds.
     """
 
     def __init__(

@@ -50,7 +50,10 @@ class Target:
         return replace(self, token=secret, context=context)
 
     def check(self) -> None:
-        """Check that the settings fit together, before the broker's own errors can quote them."""
+        """Check that the settings fit together.
+
+        The broker's constructor checks this too, but its errors could quote a misplaced token.
+        """
         if len(self.addresses) > 1 and self.fingerprint is None:
             raise InvalidInputError(
                 "a cluster needs its fingerprint: add ?fingerprint=HEX to the URL, or set "
