@@ -4,12 +4,12 @@ using Ticketing;
 
 namespace Microsoft.Extensions.DependencyInjection
 {
-    /// <summary>Adds the client to the services of a program.</summary>
+    /// <summary>Registers a Ticketing broker for dependency injection.</summary>
     public static class TicketingServiceCollectionExtensions
     {
         /// <summary>
-        /// Adds one <see cref="Broker"/> for the whole program, also as <see cref="IBroker"/>. It connects when it is first asked
-        /// for, and closes with the host.
+        /// Registers one <see cref="Broker"/> as a singleton, which is also available as <see cref="IBroker"/>. The broker starts
+        /// connecting when it is first resolved, and closes when the host is disposed.
         /// </summary>
         /// <param name="services">The services of the program.</param>
         /// <param name="configure">Sets the broker's options.</param>
@@ -20,7 +20,10 @@ namespace Microsoft.Extensions.DependencyInjection
                 .AddSingleton(provider => Broker.Connect(provider.GetRequiredService<IOptions<BrokerOptions>>().Value))
                 .AddSingleton<IBroker>(provider => provider.GetRequiredService<Broker>());
 
-        /// <summary>Adds the broker for <c>TICKETING_URL</c>, as <see cref="BrokerOptions.WithEnvironment"/> describes it.</summary>
+        /// <summary>
+        /// Registers a singleton <see cref="Broker"/> and <see cref="IBroker"/>, configured by <c>TICKETING_URL</c> and the other
+        /// environment variables that <see cref="BrokerOptions.WithEnvironment"/> reads.
+        /// </summary>
         /// <param name="services">The services of the program.</param>
         /// <returns>The same services.</returns>
         public static IServiceCollection AddTicketing(this IServiceCollection services) =>

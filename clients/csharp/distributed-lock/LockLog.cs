@@ -4,7 +4,10 @@ using System.Threading;
 
 namespace Ticketing.DistributedLock
 {
-    /// <summary>Logs what goes wrong with one lock, each thing once. The ticket keeps it, so it must not keep the handle.</summary>
+    /// <summary>
+    /// Logs each kind of problem with one lock at most once. The ticket refers to this log, so the log must not refer to the
+    /// handle, or a dropped handle could not be garbage-collected.
+    /// </summary>
     internal sealed class LockLog
     {
         private readonly ITicket ticket;
@@ -45,7 +48,7 @@ namespace Ticketing.DistributedLock
             }
             catch (Exception)
             {
-                // On a thread of the client or that of the finalizer, it would end the program.
+                // Ignore the logger's exception, which would crash the process on a background or finalizer thread.
             }
         }
     }

@@ -5,7 +5,10 @@ using Medallion.Threading;
 
 namespace Ticketing.DistributedLock
 {
-    /// <summary>The lock on one key. The asynchronous calls throw for a bad timeout at once, and for all else in their task.</summary>
+    /// <summary>
+    /// The lock on one key. The asynchronous methods throw immediately if the timeout is invalid, and report all other errors
+    /// through the task that they return.
+    /// </summary>
     internal sealed class TicketingLock : IDistributedLock
     {
         private static readonly TimeSpan TimeoutMax = TimeSpan.FromMilliseconds(int.MaxValue);
@@ -36,7 +39,7 @@ namespace Ticketing.DistributedLock
 
         private static TimeSpan Checked(TimeSpan? given)
         {
-            // Like other providers, this one counts whole milliseconds, so a deadline that has only just passed is 0.
+            // Truncate to whole milliseconds, as other providers do, so that a timeout just below zero counts as 0.
             TimeSpan exact = given ?? Timeout.InfiniteTimeSpan;
             TimeSpan timeout = exact - TimeSpan.FromTicks(exact.Ticks % TimeSpan.TicksPerMillisecond);
             return timeout == Timeout.InfiniteTimeSpan || (timeout >= TimeSpan.Zero && timeout <= TimeoutMax)
@@ -52,7 +55,7 @@ namespace Ticketing.DistributedLock
         private async Task<IDistributedSynchronizationHandle?> Try(TimeSpan timeout, bool isBlocking, CancellationToken cancellationToken)
         {
             ITicket? ticket = await waiter.Acquire(Name, timeout, isBlocking, cancellationToken).ConfigureAwait(false);
-            // The lease has run while this method waited for a thread of the pool.
+            // The lease may have run out while this method was waiting for a pool thread.
             if (ticket?.Remaining == TimeSpan.Zero)
             {
                 ticket.Abandon();

@@ -6,23 +6,27 @@ using System.Threading.Tasks;
 namespace Ticketing.DistributedLock
 {
     /// <summary>
-    /// Lets calls wait for their turn while the broker has too many pending, because other providers have no such limit.
-    /// Others may use the broker too, so only a call can tell whether there is room. The first in line repeats its call.
+    /// Makes acquires wait instead of failing when the broker has too many pending, because other providers have no such limit.
+    /// Other code may share the broker, so the only way to find out whether there is room is to try. The first caller in line
+    /// keeps retrying.
     /// </summary>
     internal sealed class Turnstile
     {
-        /// <summary>A call with a shorter timeout waits for this long, as it would for a connection.</summary>
+        /// <summary>
+        /// How long a call waits for room even if its timeout is shorter. An acquire with wait 0 waits equally long for a
+        /// connection.
+        /// </summary>
         private static readonly TimeSpan PatienceMin = TimeSpan.FromSeconds(5);
 
         private static readonly TimeSpan RetryPause = TimeSpan.FromMilliseconds(10);
 
-        // Blocking callers have a line of their own, so that none waits behind a call that needs a thread of the pool.
+        // Blocking callers queue separately, so that they don't wait behind an asynchronous call that needs a pool thread.
         private readonly SemaphoreSlim blockingTurn = new SemaphoreSlim(1);
         private readonly SemaphoreSlim asyncTurn = new SemaphoreSlim(1);
 
-        /// <summary>Returns the first call that the broker does not refuse for lack of room.</summary>
-        /// <param name="begin">Makes the call. It gets the time that is left of the timeout.</param>
-        /// <param name="timeout">The caller's timeout. Above what a timer takes, it is infinite.</param>
+        /// <summary>Retries starting an acquire until the broker has room for it, and returns that acquire's task.</summary>
+        /// <param name="begin">Starts the acquire, given the remaining timeout.</param>
+        /// <param name="timeout">The caller's timeout. Above <c>int.MaxValue</c> ms, the wait for a turn has no limit.</param>
         /// <param name="isBlocking">Whether to wait on this thread.</param>
         /// <param name="cancellationToken">Cancels the wait.</param>
         /// <exception cref="ClientCapacityException">There was no room in time.</exception>
@@ -66,7 +70,9 @@ namespace Ticketing.DistributedLock
             }
         }
 
-        /// <summary>A full broker returns a task that has already failed.</summary>
+        /// <summary>
+        /// Returns the call, or <c>null</c> if the broker was full. A full broker returns a task that has already failed.
+        /// </summary>
         private static Task<ITicket>? Admitted(Task<ITicket> call) => call.Exception?.InnerException is ClientCapacityException ? null : call;
 
         private static Task Pause(bool isBlocking)

@@ -5,12 +5,14 @@ using System.Threading.Tasks;
 
 namespace Ticketing.DistributedLock
 {
-    /// <summary>Waits for a key for any time, although an acquire waits for whole seconds, and for at most 7 days.</summary>
+    /// <summary>
+    /// Implements DistributedLock's arbitrary timeouts on top of acquires, whose wait is in whole seconds and at most 7 days.
+    /// </summary>
     internal sealed class Waiter
     {
         private static readonly TimeSpan WaitMax = TimeSpan.FromDays(7);
 
-        /// <summary>Any time above this needs a long wait.</summary>
+        /// <summary>The longest ordinary wait. A longer timeout needs <see cref="AcquireOptions.WithWaitMax"/>.</summary>
         private static readonly TimeSpan ShortWaitMax = TimeSpan.FromSeconds(255);
 
         private readonly IBroker broker;
@@ -23,13 +25,13 @@ namespace Ticketing.DistributedLock
             this.broker = broker;
             this.lease = lease;
             this.holdMax = holdMax;
-            // Throws if a time is invalid.
+            // Validate the lease and holdMax now rather than at the first acquire.
             _ = Options(TimeSpan.Zero);
         }
 
         /// <summary>
-        /// Returns <c>null</c> only if the server has said that another has the key. A blocking call does all its work on the
-        /// caller's thread, and returns a completed task, because the pool may have no thread left to continue it.
+        /// Acquires the key, or returns <c>null</c> if it is still unavailable after the timeout. A blocking call waits on the
+        /// caller's thread and returns a completed task, because the pool may have no thread left to run a continuation.
         /// </summary>
         internal async Task<ITicket?> Acquire(string key, TimeSpan timeout, bool isBlocking, CancellationToken cancellationToken)
         {
@@ -44,7 +46,8 @@ namespace Ticketing.DistributedLock
                 }
             }
 
-            // A wait can also end without a word from the server, as when a connection breaks, so the key may be free.
+            // Finish with an immediate try. A wait can time out without an answer, as when a connection breaks, so the key may be
+            // free.
             return await Try(key, TimeSpan.Zero, isBlocking, cancellationToken).ConfigureAwait(false);
         }
 

@@ -5,7 +5,8 @@ using System.Threading.Tasks;
 namespace Ticketing
 {
     /// <summary>
-    /// An acquire. An attempt that may have reached the server is repeated only after the server has withdrawn it.
+    /// Runs one acquire call, including its retries. If an unanswered attempt may have reached the server, it is retried only
+    /// after the server has confirmed its withdrawal.
     /// </summary>
     internal sealed class Acquire
     {
@@ -27,21 +28,28 @@ namespace Ticketing
         /// <summary>When the next attempt is due; <c>null</c> for the first.</summary>
         private TimeSpan? dueAt;
 
-        /// <summary>The last answer, if it was <c>M</c>, <c>NoLeader</c> or <c>NotActive</c>, or in a long wait <c>B</c>.</summary>
+        /// <summary>
+        /// The last reply, if it was a refusal that is retried: Moved, NoLeader, NotActive or, in a long wait, Busy.
+        /// </summary>
         private Reply? refusal;
 
-        /// <summary>The reason if the last attempt was lost with a silent session.</summary>
+        /// <summary>
+        /// The error message if the last attempt was lost because its connection went silent, otherwise <c>null</c>.
+        /// </summary>
         private string? silence;
 
-        /// <summary>When the request was first sent, as its notes say; 0 before that, and for wait 0.</summary>
+        /// <summary>
+        /// When this call first sent a request, in microseconds. Retries send this time in a note to keep their queue position.
+        /// It is 0 before the first send, and stays 0 if the wait is 0.
+        /// </summary>
         private long first;
 
         /// <param name="router">Selects the sessions.</param>
         /// <param name="releaser">Withdraws the request and releases grants that no caller gets.</param>
-        /// <param name="warning">Is told if no server takes a long wait.</param>
-        /// <param name="permits">One of them was taken for this call.</param>
+        /// <param name="warning">Warns if a long wait cannot get into any server's queue.</param>
+        /// <param name="permits">Limits the pending acquires. The caller has taken one permit, which this object returns.</param>
         /// <param name="keys">The checked keys.</param>
-        /// <param name="options">The times of the call.</param>
+        /// <param name="options">The call's wait, lease and budget.</param>
         /// <param name="closing">Cancelled when the broker closes.</param>
         /// <param name="caller">Cancelled by the caller.</param>
         internal Acquire(
@@ -72,7 +80,10 @@ namespace Ticketing
 
         private bool IsInterrupted => closing.IsCancellationRequested || caller.IsCancellationRequested;
 
-        /// <summary>One method waits for everything, because each that waits is an allocation of every call.</summary>
+        /// <summary>
+        /// Makes attempts until the lock is granted or the call fails. The waiting is done here rather than in helpers, because
+        /// each further async method would cost an allocation per call.
+        /// </summary>
         internal async Task<Grant> Run()
         {
             using CancellationTokenRegistration whenClosing = bell.RingOn(closing);
@@ -87,7 +98,7 @@ namespace Ticketing
                     attempt.Begin(dueAt);
                     while (TimeToWait(attempt) is { } left)
                     {
-                        // The attempt may be sent in the meantime, which changes its end.
+                        // Recompute the time after each wake-up, because an attempt's deadline changes once it is sent.
                         await bell.Wait(left);
                     }
 
@@ -103,7 +114,7 @@ namespace Ticketing
             {
                 bell.Dispose();
                 longWait?.Dispose();
-                // A request that an older server may keep in its queue keeps the permit.
+                // An older server cannot withdraw a request, so the permit stays taken until that request is answered or lost.
                 if (!keepsPermit)
                 {
                     ReturnPermit();
@@ -111,7 +122,10 @@ namespace Ticketing
             }
         }
 
-        /// <summary>Returns <c>null</c> if the attempt has ended. Gives it up if the call ends first.</summary>
+        /// <summary>
+        /// Returns how much longer to wait for the attempt, or <c>null</c> once it has ended. Abandons the attempt if the call is
+        /// interrupted or out of time.
+        /// </summary>
         private TimeSpan? TimeToWait(Attempt attempt)
         {
             while (attempt.Result is null)
@@ -126,7 +140,7 @@ namespace Ticketing
                 if (attempt.Cancel())
                 {
                     attempt.LeaveLine();
-                    // ThrowIfOver() finds the reason.
+                    // Run() calls ThrowIfOver() next, which throws the appropriate error.
                     attempt.EndWait(End.Unsent);
                 }
                 else if (endsEarly || Clock.Now >= attempt.GraceEnd)
@@ -138,7 +152,9 @@ namespace Ticketing
             return null;
         }
 
-        /// <summary>Returns the grant of an attempt that has ended, or <c>null</c> if another is to follow.</summary>
+        /// <summary>
+        /// Handles a finished attempt: returns its grant, returns <c>null</c> for a retry, or throws if the call has failed.
+        /// </summary>
         private Grant? Conclude(Attempt attempt)
         {
             if (attempt.Result == End.Unsent)
@@ -168,7 +184,7 @@ namespace Ticketing
         {
             if (!attempt.EndWait(End.Lost) || attempt.IsLost)
             {
-                // It was answered in the meantime, or it is being withdrawn over other sessions.
+                // The attempt was answered in the meantime, or is already being withdrawn over another session.
                 return;
             }
 
@@ -181,7 +197,10 @@ namespace Ticketing
             }
         }
 
-        /// <summary>Withdraws the request after its session has ended. If a caller waits, its answer grace remains.</summary>
+        /// <summary>
+        /// Withdraws an attempt whose session has ended. A caller that is still waiting waits for the confirmation until
+        /// <see cref="Attempt.GraceEnd"/>.
+        /// </summary>
         private async Task WithdrawLost(Attempt attempt)
         {
             bool isAwaited = attempt.Result is null;
@@ -201,7 +220,9 @@ namespace Ticketing
 
         private void ReturnPermit() => Interlocked.Exchange(ref permits, null)?.Release();
 
-        /// <summary>The error if the request may have been sent and the call ends before an answer counts.</summary>
+        /// <summary>
+        /// Returns the error for a call that ends without a usable answer although its request may have reached the server.
+        /// </summary>
         private Exception Unanswered() =>
             caller.IsCancellationRequested && !closing.IsCancellationRequested
                 ? (Exception)new OperationCanceledException("the acquire was cancelled", caller)
@@ -221,7 +242,7 @@ namespace Ticketing
                     outcome = await hold.Confirm();
                 }
 
-                // Only now, so that no cancellation can stop a hold that is handed out.
+                // The cancellation callbacks are unregistered by now, so they cannot stop a hold that the caller receives.
                 if (outcome != null)
                 {
                     Hold = hold;
@@ -276,7 +297,9 @@ namespace Ticketing
             }
         }
 
-        /// <summary>Throws if the call ends while no request is outstanding.</summary>
+        /// <summary>
+        /// Throws if the broker is closing, or the call is cancelled, unauthorized or out of time. Called before each attempt.
+        /// </summary>
         private void ThrowIfOver()
         {
             if (closing.IsCancellationRequested)
@@ -313,7 +336,7 @@ namespace Ticketing
                 return new BusyException(keys);
             }
 
-            // Without a connection the last answer is out of date, and would hide the cause.
+            // If no connection is usable, the last refusal is stale, and reporting it would hide the connection problem.
             bool answerCounts = refusal != null && router.AnyUsable;
             if (!answerCounts && router.Refused)
             {
@@ -328,7 +351,9 @@ namespace Ticketing
             return answerCounts ? (TicketingException)new NoLeaderException() : router.NotConnected();
         }
 
-        /// <summary>One request of the call. If the call has given it up, a late grant is released.</summary>
+        /// <summary>
+        /// One request sent for an acquire call. If its grant arrives after the call has stopped waiting, the lock is released.
+        /// </summary>
         private sealed class Attempt : Request
         {
             private const int Pending = -1;
@@ -345,15 +370,15 @@ namespace Ticketing
                 this.acquire = acquire;
             }
 
-            /// <summary>The session that has sent it.</summary>
+            /// <summary>The session to which this attempt was submitted.</summary>
             internal Session Session => session ?? throw new InvalidOperationException("the request was not sent");
 
             internal TimeSpan AnsweredAt { get; private set; }
 
-            /// <summary>How the call's wait for it has ended; <c>null</c> until then.</summary>
+            /// <summary>How this attempt ended for the call, or <c>null</c> while the call is still waiting for it.</summary>
             internal End? Result => Volatile.Read(ref result) is var end && end != Pending ? (End)end : (End?)null;
 
-            /// <summary>Set before the result is <see cref="End.Answered"/>.</summary>
+            /// <summary>The server's reply. Valid once <see cref="Result"/> is <see cref="End.Answered"/>.</summary>
             internal Reply Answer { get; private set; }
 
             /// <summary>Whether the call had sent a request before this one.</summary>
@@ -362,7 +387,10 @@ namespace Ticketing
             internal TimeSpan GraceEnd =>
                 (acquire.options.IsLongWait ? acquire.deadline : SentAt + TimeSpan.FromSeconds(waitSent)) + Limits.AnswerGrace;
 
-            /// <summary>Sends it as soon as it is due and has a session. The first attempt of a call has no time.</summary>
+            /// <summary>
+            /// Sends this attempt as soon as it is due and a session is usable. The due time is <c>null</c> for a call's first
+            /// attempt.
+            /// </summary>
             internal void Begin(TimeSpan? dueAt)
             {
                 Line line = acquire.router.Line;
@@ -398,7 +426,10 @@ namespace Ticketing
 
             internal override Request? MakeNote() => acquire.first == 0 ? null : acquire.router.Notes.Make(acquire.first);
 
-            /// <summary>The remaining wait is rounded up: a wait of 0 would be one immediate try.</summary>
+            /// <summary>
+            /// Encodes the request with the remaining wait, rounded up to at least 1 s, because 0 would mean a single try without
+            /// queueing.
+            /// </summary>
             internal override int Frame(Span<byte> room, TimeSpan now)
             {
                 if (acquire.options.WaitSeconds != 0)

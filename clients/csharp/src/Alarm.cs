@@ -4,8 +4,8 @@ using System.Threading;
 namespace Ticketing
 {
     /// <summary>
-    /// A timer of <see cref="Loop.Shared"/>. While it is set, it keeps its action from the garbage collector. An action that
-    /// has just become due may still run after the alarm was set again or disposed.
+    /// A one-shot timer that runs on <see cref="Loop.Shared"/>. While it is set, its action cannot be garbage-collected. An
+    /// action that has just become due may still run after the alarm is rescheduled or disposed.
     /// </summary>
     internal sealed class Alarm : IDisposable, IComparable<Alarm>
     {
@@ -21,7 +21,7 @@ namespace Ticketing
 
         internal Action Call { get; }
 
-        /// <summary>Only the loop uses it, under its lock.</summary>
+        /// <summary>When the alarm fires. Accessed only under the loop's lock.</summary>
         internal TimeSpan DueAt { get; set; }
 
         internal bool IsDisposed => isDisposed;
@@ -34,7 +34,7 @@ namespace Ticketing
             Loop.Shared.Schedule(this, null);
         }
 
-        /// <summary>Runs the action once after this time, instead of at the time that was set before.</summary>
+        /// <summary>Schedules the action to run once after this delay, replacing any earlier schedule.</summary>
         internal void Set(TimeSpan time) => Loop.Shared.Schedule(this, Clock.Now + time);
     }
 }

@@ -3,9 +3,9 @@ using System;
 namespace Ticketing
 {
     /// <summary>
-    /// Tells after which time a grant was decided. The server sends the answers of a session in the order of its decisions.
-    /// So when a request was sent later than an acquire but answered before the grant, the lock was granted after that
-    /// request was sent. Servers that do not know withdrawals do not keep this order.
+    /// Works out a lower bound for the start of a granted lease. The server answers a session's requests in the order in which it
+    /// decides them. So if a request is answered before a grant, the lock was granted after that request was sent. Older servers,
+    /// which don't support withdrawals, don't keep this order.
     /// </summary>
     internal sealed class AnswerOrder
     {
@@ -20,18 +20,23 @@ namespace Ticketing
         /// <summary>Whether the last answer to a withdrawal was a confirmation. True until there is one.</summary>
         internal bool ConfirmsWithdrawals => confirmsWithdrawals;
 
-        /// <summary>Whether the last answer to a withdrawal was <c>N</c>, as from a server that does not know them.</summary>
+        /// <summary>
+        /// Whether the last withdrawal was answered with NotHeld, which shows that the server doesn't support withdrawals.
+        /// </summary>
         internal bool LacksWithdrawals => lacksWithdrawals;
 
-        /// <summary>A grant that comes next was decided after this time, or after its acquire was sent if that is later.</summary>
+        /// <summary>A lower bound for when the next grant on this session was decided, or zero if none is known.</summary>
         internal TimeSpan NextDecidedAfter => isKept ? latest : TimeSpan.Zero;
 
-        /// <summary>Takes the next answer, and notes on its request when it was decided.</summary>
+        /// <summary>
+        /// Processes the session's next reply, and records on its request the earliest time at which the server can have decided
+        /// it.
+        /// </summary>
         internal void Take(Request request, Reply reply)
         {
             if (request.IsNote)
             {
-                // Its answer may overtake an older grant.
+                // The reply to a note may overtake an older grant, so it says nothing about the order.
                 return;
             }
 

@@ -6,9 +6,9 @@ using System.Threading.Tasks.Sources;
 namespace Ticketing
 {
     /// <summary>
-    /// Wakes one task that waits for several events. Each event rings, and the task then looks at what has happened, which
-    /// may be nothing. A ring between two waits ends the next one at once. Ringing never runs the task's code on the
-    /// caller's thread.
+    /// Wakes a single task that is waiting for any of several events. Wake-ups can be spurious, so the task must recheck its
+    /// conditions. If the bell rings while nobody is waiting, the next wait returns immediately. Ringing never runs the task's
+    /// continuation inline.
     /// </summary>
     internal sealed class Bell : IDisposable, IValueTaskSource
     {
@@ -64,7 +64,7 @@ namespace Ticketing
             }
         }
 
-        /// <summary>Waits until the bell rings, for this time at most.</summary>
+        /// <summary>Waits until the bell rings or the time has passed.</summary>
         internal ValueTask Wait(TimeSpan time)
         {
             (alarm ??= new Alarm(Ring)).Set(time);

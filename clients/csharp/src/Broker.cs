@@ -6,14 +6,15 @@ using System.Threading.Tasks;
 namespace Ticketing
 {
     /// <summary>
-    /// A client of one server or cluster. It connects in the background, and reconnects until it is closed. Any number
-    /// of callers can share it. Close it with <see cref="CloseAsync"/> before the program ends: otherwise, releases in the
-    /// background may be lost, and these locks end with their leases.
+    /// The client through which you acquire locks from one server or cluster. It connects in the background and reconnects
+    /// automatically. It is thread-safe, so share one broker across the process. Close it with <c>await using</c> or
+    /// <see cref="CloseAsync"/> before the program exits, or pending releases may be lost, which leaves their keys locked until
+    /// the leases end.
     /// </summary>
     /// <remarks>
-    /// A broker has two threads for each connection, and one for its listener. If the program drops it, it keeps them until the
-    /// garbage collector finds it, and no ticket, call or unconfirmed release is left. A broker that its own listener refers to is
-    /// never found.
+    /// A broker uses two threads for each connection, and one for its listener. If you drop a broker without closing it, it
+    /// closes when it is garbage-collected, once it has no tickets, calls or unconfirmed releases left. That never happens if its
+    /// own listener refers to it.
     /// </remarks>
     public sealed class Broker : IBroker, IAsyncDisposable, IDisposable
     {
@@ -42,7 +43,10 @@ namespace Ticketing
 
         internal string Domain { get; }
 
-        /// <summary>Whether nothing is under way. A release goes to the background before its work ends, hence this order.</summary>
+        /// <summary>
+        /// Whether no call, release or withdrawal is in progress. The order of the checks matters, because a release joins the
+        /// background retries before it stops counting as pending work.
+        /// </summary>
         internal bool IsIdle => work.IsIdle && !releaser.HasUnwanted;
 
         /// <summary>Creates a broker. It connects in the background.</summary>
@@ -52,7 +56,10 @@ namespace Ticketing
         public static Broker Connect(BrokerOptions options) =>
             new Broker(options?.Completed() ?? throw new ArgumentNullException(nameof(options)));
 
-        /// <summary>Creates a broker for a URL, as <see cref="BrokerOptions.WithUrl"/> describes it.</summary>
+        /// <summary>
+        /// Creates a broker from a URL such as <c>ticketing://TOKEN@HOST</c>. See <see cref="BrokerOptions.WithUrl"/> for the
+        /// format.
+        /// </summary>
         /// <param name="url">The URL.</param>
         /// <param name="configure">Sets further options.</param>
         /// <returns>The broker. It connects in the background.</returns>
@@ -60,7 +67,10 @@ namespace Ticketing
         public static Broker FromUrl(string url, Action<BrokerOptions>? configure = null) =>
             Configured(new BrokerOptions().WithUrl(url), configure);
 
-        /// <summary>Creates a broker for <c>TICKETING_URL</c>, as <see cref="BrokerOptions.WithEnvironment"/> describes it.</summary>
+        /// <summary>
+        /// Creates a broker from <c>TICKETING_URL</c> and the other environment variables that
+        /// <see cref="BrokerOptions.WithEnvironment"/> reads. The default address is <c>127.0.0.1:5225</c>.
+        /// </summary>
         /// <param name="configure">Sets further options.</param>
         /// <returns>The broker. It connects in the background.</returns>
         /// <exception cref="InvalidInputException">A variable, a file that it names or an option is invalid.</exception>
@@ -68,8 +78,9 @@ namespace Ticketing
             Configured(new BrokerOptions().WithEnvironment(), configure);
 
         /// <summary>
-        /// Turns any name, such as a path or a URL, into a key. It escapes space, LF, CR, <c>%</c> and <c>#</c>, and shortens a
-        /// long name with its hash. This changes some valid keys too, so all programs that use such a key must adopt it together.
+        /// Turns any name, such as a path or a URL, into a valid key. It escapes space, LF, CR, <c>%</c> and <c>#</c>, and
+        /// shortens a long name using its hash. This also changes some keys that were already valid, so all programs that share
+        /// such a key must switch to this function together.
         /// </summary>
         /// <param name="name">Any text.</param>
         /// <returns>A key of at most 124 bytes, which is the same in the clients of all languages.</returns>
@@ -79,10 +90,12 @@ namespace Ticketing
         /// <summary>
         /// Waits until a connection is usable. Acquires do not need this call: they wait for a connection themselves.
         /// </summary>
-        /// <param name="timeout">The longest time to wait.</param>
+        /// <param name="timeout">The longest time to wait, or <see cref="Timeout.InfiniteTimeSpan"/> for no limit.</param>
         /// <param name="cancellationToken">Cancels the call.</param>
         /// <returns>A task that completes when a connection is usable.</returns>
-        /// <exception cref="UnauthorizedException">The server refused the token.</exception>
+        /// <exception cref="UnauthorizedException">
+        /// No connection is usable after the timeout, and the server refused the client token.
+        /// </exception>
         /// <exception cref="NotConnectedException">No connection is usable after the timeout.</exception>
         /// <exception cref="ClosedException">The broker is closed.</exception>
         public Task ReadyAsync(TimeSpan timeout, CancellationToken cancellationToken = default) => Loop.Shared.Run(async () =>
@@ -112,40 +125,80 @@ namespace Ticketing
         });
 
         /// <summary>
-        /// Acquires one key. Callers get the lock in the order of their requests, and the calls of one thread make theirs
-        /// in order. The lock is not reentrant. After an <c>await</c>, look at <see cref="Ticket.LeaseEnd"/> before you begin
-        /// the work, because the lease runs while your code waits for a thread.
+        /// Acquires the lock on one key, or throws <see cref="LockTimeoutException"/> if it isn't granted within the wait.
+        /// Waiters are served in order of arrival, and acquires started by one thread arrive in order. The lock is not reentrant.
         /// </summary>
+        /// <remarks>
+        /// Disposing the ticket with <c>await using</c> releases the lock, but never throws <see cref="LeaseEndedException"/>.
+        /// To notice a lost lock, use <see cref="WithLockAsync"/>, or check <see cref="Ticket.LeaseEnd"/> before each step.
+        /// Check before the first step too, because the lease is running while your code waits for a thread.
+        /// <code>
+        /// var times = new AcquireOptions(wait: TimeSpan.FromSeconds(5), lease: TimeSpan.FromSeconds(30));
+        /// await using Ticket ticket = await broker.AcquireAsync("order-1234", times);
+        /// ticket.LeaseEnd.ThrowIfCancellationRequested();
+        /// await ShipAsync(order, ticket.Token, ticket.LeaseEnd);
+        /// </code>
+        /// </remarks>
         /// <param name="key">1–128 bytes of UTF-8 without space, LF and CR.</param>
-        /// <param name="options">The wait, the lease and the work budget.</param>
+        /// <param name="options">How long to wait for the lock, and how long its lease lasts.</param>
         /// <param name="cancellationToken">Cancels the call. Its request is withdrawn in the background.</param>
         /// <returns>The ticket. Dispose it to release the lock.</returns>
-        /// <exception cref="TicketingException">The class says what is known about the lock.</exception>
-        /// <exception cref="OperationCanceledException">The call was cancelled. The lock is not held.</exception>
+        /// <exception cref="LockTimeoutException">The lock wasn't granted within the wait.</exception>
+        /// <exception cref="TicketingException">
+        /// The base class of the timeout and the other failures, such as <see cref="NotConnectedException"/>. Don't start the
+        /// work after any of them.
+        /// </exception>
+        /// <exception cref="OperationCanceledException">The call was cancelled, and you don't hold the lock.</exception>
         public Task<Ticket> AcquireAsync(string key, AcquireOptions options, CancellationToken cancellationToken = default) =>
             Start(new[] { Keys.Checked(key) }, options, cancellationToken);
 
-        /// <summary>Acquires up to 16 keys under one token: all of them or none.</summary>
+        /// <summary>
+        /// Acquires up to 16 keys at once, either all of them or none. They share one ticket and one fencing token. Otherwise
+        /// this works like <see cref="AcquireAsync"/>.
+        /// </summary>
         /// <param name="keys">The keys. Order and duplicates do not matter.</param>
-        /// <param name="options">The wait, the lease and the work budget.</param>
+        /// <param name="options">How long to wait for the lock, and how long its lease lasts.</param>
         /// <param name="cancellationToken">Cancels the call. Its request is withdrawn in the background.</param>
         /// <returns>The ticket. Dispose it to release the lock.</returns>
-        /// <exception cref="TicketingException">The class says what is known about the lock.</exception>
-        /// <exception cref="OperationCanceledException">The call was cancelled. The lock is not held.</exception>
+        /// <exception cref="LockTimeoutException">The lock wasn't granted within the wait.</exception>
+        /// <exception cref="TicketingException">
+        /// The base class of the timeout and the other failures, such as <see cref="NotConnectedException"/>. Don't start the
+        /// work after any of them.
+        /// </exception>
+        /// <exception cref="OperationCanceledException">The call was cancelled, and you don't hold the lock.</exception>
         public Task<Ticket> AcquireSetAsync(
             IEnumerable<string> keys, AcquireOptions options, CancellationToken cancellationToken = default) =>
             Start(Keys.CheckedSet(keys), options, cancellationToken);
 
-        /// <summary>Does some work while it holds the lock on one key, and releases the lock.</summary>
+        /// <summary>
+        /// Acquires the lock on one key, runs your work, and releases the lock even if the work throws. Throws
+        /// <see cref="LockTimeoutException"/> if the lock isn't granted within the wait, and <see cref="LeaseEndedException"/> if
+        /// the work returns after the lease has ended.
+        /// </summary>
+        /// <remarks>
+        /// The work isn't interrupted when the lease ends, so pass <see cref="Ticket.LeaseEnd"/> to the calls that need the lock.
+        /// If the work throws, you get its exception. A failed release throws nothing.
+        /// <code>
+        /// var times = new AcquireOptions(wait: TimeSpan.FromSeconds(5), lease: TimeSpan.FromSeconds(30));
+        /// await broker.WithLockAsync("order-1234", times, async ticket =>
+        /// {
+        ///     await ShipAsync(order, ticket.Token, ticket.LeaseEnd);
+        /// });
+        /// </code>
+        /// </remarks>
         /// <param name="key">1–128 bytes of UTF-8 without space, LF and CR.</param>
-        /// <param name="options">The wait, the lease and the work budget.</param>
-        /// <param name="work">The work. Its ticket has the fencing token and the end of the lease.</param>
-        /// <param name="cancellationToken">Cancels the acquire.</param>
+        /// <param name="options">How long to wait for the lock, and how long its lease lasts.</param>
+        /// <param name="work">The work to run under the lock. It receives the ticket, which has the fencing token.</param>
+        /// <param name="cancellationToken">Cancels the acquire, but not work that has already started.</param>
         /// <returns>A task that completes when the work is done and the release has ended.</returns>
-        /// <exception cref="LeaseEndedException">The work returned after the lease had ended, and had not released the lock in time.</exception>
-        /// <exception cref="TicketingException">The lock was not acquired. The class says what is known about it.</exception>
+        /// <exception cref="LockTimeoutException">The lock wasn't granted within the wait.</exception>
+        /// <exception cref="LeaseEndedException">
+        /// The lease ended before the work returned or released the lock, so part of the work may have run unprotected.
+        /// </exception>
+        /// <exception cref="TicketingException">The acquire failed for another reason, and the work didn't run.</exception>
         /// <exception cref="OperationCanceledException">
-        /// The acquire was cancelled, or the work threw this exception, as it does when <see cref="Ticket.LeaseEnd"/> stops it.
+        /// The acquire was cancelled, or the work threw this exception, for example because <see cref="Ticket.LeaseEnd"/> was
+        /// cancelled.
         /// </exception>
         public async Task WithLockAsync(
             string key, AcquireOptions options, Func<Ticket, Task> work, CancellationToken cancellationToken = default)
@@ -154,16 +207,23 @@ namespace Ticketing
             await ticket.Hold(work).ConfigureAwait(false);
         }
 
-        /// <summary>Does some work while it holds the locks on up to 16 keys, and releases them.</summary>
+        /// <summary>
+        /// Acquires up to 16 keys at once, runs your work, and releases the keys. Otherwise this works like
+        /// <see cref="WithLockAsync"/>.
+        /// </summary>
         /// <param name="keys">The keys. Order and duplicates do not matter.</param>
-        /// <param name="options">The wait, the lease and the work budget.</param>
-        /// <param name="work">The work. Its ticket has the fencing token and the end of the lease.</param>
-        /// <param name="cancellationToken">Cancels the acquire.</param>
+        /// <param name="options">How long to wait for the lock, and how long its lease lasts.</param>
+        /// <param name="work">The work to run under the lock. It receives the ticket, which has the fencing token.</param>
+        /// <param name="cancellationToken">Cancels the acquire, but not work that has already started.</param>
         /// <returns>A task that completes when the work is done and the release has ended.</returns>
-        /// <exception cref="LeaseEndedException">The work returned after the lease had ended, and had not released the locks in time.</exception>
-        /// <exception cref="TicketingException">The locks were not acquired. The class says what is known about them.</exception>
+        /// <exception cref="LockTimeoutException">The lock wasn't granted within the wait.</exception>
+        /// <exception cref="LeaseEndedException">
+        /// The lease ended before the work returned or released the lock, so part of the work may have run unprotected.
+        /// </exception>
+        /// <exception cref="TicketingException">The acquire failed for another reason, and the work didn't run.</exception>
         /// <exception cref="OperationCanceledException">
-        /// The acquire was cancelled, or the work threw this exception, as it does when <see cref="Ticket.LeaseEnd"/> stops it.
+        /// The acquire was cancelled, or the work threw this exception, for example because <see cref="Ticket.LeaseEnd"/> was
+        /// cancelled.
         /// </exception>
         public async Task WithLockSetAsync(
             IEnumerable<string> keys,
@@ -176,8 +236,9 @@ namespace Ticketing
         }
 
         /// <summary>
-        /// Refuses new acquires and withdraws pending ones. Then it waits up to 5 s for that and for releases, also for those
-        /// that begin in the meantime, and closes all connections. Locks that are still held end with their leases. Idempotent.
+        /// Closes the broker. It refuses new acquires, withdraws pending ones, and waits up to 5 s for withdrawals and releases,
+        /// including any that start meanwhile. Locks that you still hold are neither released nor renewed, and end with their
+        /// leases. It is safe to call this more than once.
         /// </summary>
         /// <returns>A task that completes when the broker has closed.</returns>
         public Task CloseAsync()
@@ -256,18 +317,18 @@ namespace Ticketing
         private async Task Close()
         {
             TimeSpan bound = Clock.Now + Limits.Close;
-            // This wakes the pending calls. None of their code runs here.
+            // Cancelling only wakes the pending calls. Their continuations don't run inline.
             closing.Cancel();
             work.End();
             await Within(work.Settled, Limits.ReleaseWindow);
             Task disconnected = router.Close();
             releaser.Close();
-            // Without connections, the rest ends too, unless the program's listener blocks.
+            // Once the connections are closed, the remaining work ends too. The time limit guards against a listener that blocks.
             await Within(disconnected, bound - Clock.Now);
             await Within(work.Settled, bound - Clock.Now);
         }
 
-        /// <summary>Completes with the task, or after the time.</summary>
+        /// <summary>Waits until the task completes or the time has passed, whichever comes first.</summary>
         private static async Task Within(Task task, TimeSpan time)
         {
             if (!task.IsCompleted)

@@ -7,7 +7,7 @@ using System.Linq;
 namespace Ticketing
 {
     /// <summary>
-    /// Serves programs that were compiled when <see cref="BrokerOptions.Addresses"/> was an
+    /// Keeps programs working that were compiled when <see cref="BrokerOptions.Addresses"/> was an
     /// <see cref="IReadOnlyList{T}"/>. Use <see cref="BrokerOptions"/> instead.
     /// </summary>
     [EditorBrowsable(EditorBrowsableState.Never)]

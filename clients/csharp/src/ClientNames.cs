@@ -7,7 +7,7 @@ using System.Text;
 
 namespace Ticketing
 {
-    /// <summary>Chooses the name that a broker tells its servers. BEHAVIOUR.md, "Client name".</summary>
+    /// <summary>Chooses the client name that a broker sends to its servers. See "Client name" in BEHAVIOUR.md.</summary>
     internal static class ClientNames
     {
         private const string Variable = "TICKETING_CLIENT_NAME";
@@ -20,7 +20,7 @@ namespace Ticketing
                 return Checked(option, "the option ClientName");
             }
 
-            // Dns.GetHostName asks no name server. Environment.MachineName would drop all after the first dot.
+            // Dns.GetHostName makes no DNS query. Environment.MachineName would cut the name at the first dot.
             return (variables(Variable) ?? Environment.GetEnvironmentVariable(Variable)) is string value
                 ? Checked(value, Variable)
                 : Default(Dns.GetHostName, ProcessId, () => Path.GetFileName(Environment.GetCommandLineArgs()[0]));
@@ -41,7 +41,7 @@ namespace Ticketing
                 }
             }
 
-            // A huge text is refused without the work of cleaning it.
+            // Don't spend time cleaning a huge value, which is refused below anyway.
             string name = given.Length > Limits.SettingSizeBytesMax ? given : Texts.Cleaned(given);
             byte[] bytes = Encoding.UTF8.GetBytes(name);
             Require(name.Length > 0, "it is empty");
@@ -66,7 +66,7 @@ namespace Ticketing
             }
             catch (Exception)
             {
-                // Platforms and sandboxes refuse in different ways, and a broker must work without this part.
+                // Platforms and sandboxes deny this information with different exceptions, and the broker must work without it.
                 return "-";
             }
         }

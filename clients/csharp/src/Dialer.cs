@@ -35,18 +35,21 @@ namespace Ticketing
         /// <summary>Closes a socket, and waits until the calls that block on it have ended.</summary>
         internal static void Abort(Socket socket)
         {
-            // Before .NET 5, disposing alone wakes no such call on Unix.
+            // On Unix before .NET 5, disposing a socket doesn't wake the calls that are blocked on it.
             ShutDown(socket);
             socket.Dispose();
         }
 
-        /// <summary>Ends the calls that block on the socket. It does not wait for their threads, so the loop may call it.</summary>
+        /// <summary>
+        /// Wakes the calls that are blocked on the socket. This doesn't wait for their threads, so it is safe to call on the
+        /// loop.
+        /// </summary>
         internal void Interrupt()
         {
             ShutDown(Socket);
             if (RuntimeInformation.IsOSPlatform(OSPlatform.Windows))
             {
-                // There, a shutdown does not end a call that is under way.
+                // On Windows, a shutdown doesn't interrupt a call that is already blocked.
                 Socket.Dispose();
             }
         }
@@ -72,14 +75,14 @@ namespace Ticketing
             }
             catch (Exception closed) when (closed is SocketException || closed is ObjectDisposedException)
             {
-                // It is not connected.
+                // The socket isn't connected, so there is nothing to shut down.
             }
         }
     }
 
     /// <summary>
-    /// Connects to one address: name lookup, TCP, TLS and the handshake, each within its time. All calls block, because a
-    /// socket that was once used asynchronously depends on the thread pool from then on.
+    /// Connects to one address: name lookup, TCP, TLS and the handshake, all with timeouts. It uses blocking calls, because a
+    /// socket that has been used asynchronously depends on the thread pool from then on.
     /// </summary>
     internal sealed class Dialer
     {
@@ -109,7 +112,7 @@ namespace Ticketing
         /// <param name="endpoint">The address.</param>
         /// <param name="settings">The broker's settings.</param>
         /// <param name="lookup">Finds the addresses of the host.</param>
-        /// <param name="checkSlot">Gets the slot of each hello, and throws to refuse it.</param>
+        /// <param name="checkSlot">Called with the slot in the server's hello. It throws to refuse the connection.</param>
         internal Dialer(Endpoint endpoint, Settings settings, NameLookup lookup, Action<byte> checkSlot)
         {
             this.endpoint = endpoint;
@@ -118,10 +121,13 @@ namespace Ticketing
             this.checkSlot = checkSlot;
         }
 
-        /// <summary>What the attempt to connect waits for, <c>null</c> if that tells nothing. The first follows no failure.</summary>
+        /// <summary>
+        /// Describes what the current connection attempt is waiting for, or returns <c>null</c> if there is nothing to add to
+        /// <paramref name="lastFailure"/>, which is <c>null</c> during the first attempt.
+        /// </summary>
         internal string? Awaited(string? lastFailure)
         {
-            // A full server has sent its hello before, so it does not expect TLS.
+            // After a NoVerdict failure we know that the server sends a plain hello, so don't suggest that it expects TLS.
             string? hint = awaitsPlainHello && lastFailure != NoVerdict ? "no hello yet: " + NoHelloHint : null;
             return lookup.IsUnderWay ? "the name is still being looked up; if the lookup stays slow, check the name servers"
                 : lastFailure != null ? hint
@@ -153,7 +159,8 @@ namespace Ticketing
         }
 
         /// <summary>
-        /// Connects to the address that accepts first. Each begins after a delay, or when another has failed.
+        /// Returns a socket to whichever address accepts first. The attempts overlap: the next one starts after a short delay, or
+        /// as soon as an earlier one fails.
         /// </summary>
         private Socket Race(Queue<IPAddress> addresses, CancellationToken closing)
         {
@@ -232,7 +239,7 @@ namespace Ticketing
             }
             catch (SocketException)
             {
-                // An older system keeps its own times.
+                // Older systems lack these options, and use their default keepalive timing.
             }
         }
 
@@ -256,7 +263,8 @@ namespace Ticketing
         }
 
         /// <summary>
-        /// Closes the socket if the step fails, takes longer, or the broker closes. After its time, it fails with the message.
+        /// Runs a blocking step with a timeout, and closes the socket if the step fails, times out or is cancelled. A timeout
+        /// throws an <see cref="IOException"/> with the given message.
         /// </summary>
         private static T Within<T>(
             TimeSpan time, Func<string> message, Socket socket, Func<Socket, T> step, CancellationToken closing)

@@ -4,9 +4,9 @@ using System.Runtime.ConstrainedExecution;
 namespace Ticketing
 {
     /// <summary>
-    /// Closes a broker that the program has dropped, because the threads of its connections would otherwise run for good. Only
-    /// the broker may refer to this object. Its finalizer is a critical one, so the tickets that are collected together with
-    /// the broker begin their releases first.
+    /// Closes a broker when it is garbage-collected, because its connection threads would otherwise run forever. Only the broker
+    /// may refer to this object. Critical finalizers run after ordinary ones, so tickets that are collected with the broker start
+    /// their releases first.
     /// </summary>
     internal sealed class DropWatch : CriticalFinalizerObject
     {
@@ -25,7 +25,7 @@ namespace Ticketing
             }
             else
             {
-                // Closing would give up a release that no server has confirmed yet, so a later collection looks again.
+                // Closing now would abandon an unconfirmed release, so check again at a later garbage collection.
                 GC.ReRegisterForFinalize(this);
             }
         }

@@ -5,12 +5,12 @@ using System.Threading.Tasks;
 
 namespace Ticketing
 {
-    /// <summary>Reports to the program's listener. Its exceptions disturb no call.</summary>
+    /// <summary>Delivers events to the program's listener, and ignores any exception that the listener throws.</summary>
     internal sealed class Events
     {
         private readonly BrokerListener listener;
 
-        /// <summary>Reports acquires. A slow listener delays their callers, but no renewal.</summary>
+        /// <summary>A separate loop for reporting acquires, so that a slow listener delays acquires but not lease renewals.</summary>
         private readonly Loop loop = new Loop("events");
 
         internal Events(BrokerListener listener)
@@ -22,7 +22,7 @@ namespace Ticketing
 
         internal void Disconnected(string address, string reason) => Report(() => listener.Disconnected(address, reason));
 
-        /// <summary>Reports how an acquire ends. Returns its result.</summary>
+        /// <summary>Waits for an acquire, reports its outcome to the listener, and passes that outcome on.</summary>
         internal Task<Ticket> Report(byte[][] keys, TimeSpan begin, Task<Ticket> acquire) => loop.Run(async () =>
         {
             IReadOnlyList<string> names = Keys.Names(keys);
@@ -39,12 +39,15 @@ namespace Ticketing
             }
 
             Report(() => listener.Acquired(names, Clock.Now - begin));
-            // Each call is reported once, so the listener sees only the release of a lease that it has used up itself.
+            // The listener may have used up the lease. Each acquire is reported only once, so this failure gets no AcquireFailed
+            // event.
             ticket.RefuseIfLate();
             return ticket;
         });
 
-        /// <summary>Reports how a release ends. Not on this thread, because it may hold the lock of the ticket.</summary>
+        /// <summary>
+        /// Reports a release's outcome on the thread pool, because the calling thread may be holding the ticket's mutex.
+        /// </summary>
         internal void Report(byte[][] keys, Grant grant, Task<ReleaseOutcome> release) =>
             release.ContinueWith(
                 ended =>
@@ -57,7 +60,7 @@ namespace Ticketing
 
         private static void Report(Action call)
         {
-            // Tasks that the listener begins must not come back to a loop.
+            // Clear the context, so that tasks started by the listener don't continue on one of our loops.
             SynchronizationContext? context = SynchronizationContext.Current;
             SynchronizationContext.SetSynchronizationContext(null);
             try
@@ -66,7 +69,7 @@ namespace Ticketing
             }
             catch (Exception)
             {
-                // A fault of the listener is not one of the lock.
+                // A failing listener must not affect the call or connection that it observes.
             }
             finally
             {

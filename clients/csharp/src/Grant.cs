@@ -9,7 +9,9 @@ namespace Ticketing
         private readonly WallClock wallClock;
         private readonly TimeSpan wallLead;
 
-        /// <summary>The wall clock had that lead at the moment from which the lease counts.</summary>
+        /// <summary>
+        /// Creates a grant. <paramref name="wallLead"/> is the <see cref="WallClock.Lead"/> at the start of the lease.
+        /// </summary>
         internal Grant(ulong token, TimeSpan receivedAt, TimeSpan leaseEnd, WallClock wallClock, TimeSpan wallLead)
         {
             Token = token;
@@ -23,13 +25,18 @@ namespace Ticketing
 
         internal TimeSpan ReceivedAt { get; }
 
-        /// <summary>Whether work with this budget may begin, with that much of the lease left.</summary>
+        /// <summary>Whether the lease has time left, and at least as much as the work's budget.</summary>
         internal static bool IsEnough(TimeSpan left, TimeSpan budget) => left > TimeSpan.Zero && left >= budget;
 
-        /// <summary>The time from which the holder must not rely on the lock, by what the clocks show now.</summary>
+        /// <summary>
+        /// Returns the end of the lease on the monotonic clock, moved earlier by any time that the machine spent suspended.
+        /// </summary>
         internal TimeSpan ValidBefore() => leaseEnd - wallClock.MissedSince(wallLead);
 
-        /// <summary>The same grant, valid for a time from a moment that <see cref="Clock.Now"/> has just returned.</summary>
+        /// <summary>
+        /// Returns a copy whose lease starts now and lasts for the given time. <paramref name="now"/> must be a fresh reading of
+        /// <see cref="Clock.Now"/>.
+        /// </summary>
         internal Grant From(TimeSpan now, TimeSpan time) =>
             new Grant(Token, ReceivedAt, now + time, wallClock, wallClock.Lead(now));
     }

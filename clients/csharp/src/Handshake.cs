@@ -26,7 +26,7 @@ namespace Ticketing
             Fingerprint = fingerprint;
         }
 
-        /// <summary>0 in single mode.</summary>
+        /// <summary>The number of nodes in the cluster, or 0 for a single server.</summary>
         internal int SlotCount { get; }
 
         internal byte[] Fingerprint { get; }
@@ -42,7 +42,7 @@ namespace Ticketing
         internal static Identity Member(int slotCount, byte[] fingerprint) => new Identity(slotCount, fingerprint);
     }
 
-    /// <summary>The client's side of the handshake. Protocol, "Connection". No I/O.</summary>
+    /// <summary>The client's side of the handshake, without any I/O. See "Connection" in the protocol's description.</summary>
     internal static class Handshake
     {
         internal const int HelloSize = 28;
@@ -58,7 +58,7 @@ namespace Ticketing
 
         internal static byte[] Nonce(byte[] hello) => hello.AsSpan(NonceOffset).ToArray();
 
-        /// <summary>Checks the server's hello and returns the proof.</summary>
+        /// <summary>Checks the server's hello, and returns the HMAC which proves that the client knows the token.</summary>
         internal static byte[] Prove(byte[] hello, Identity expected, byte[] token)
         {
             if (hello.Length != HelloSize || !hello.AsSpan(0, Magic.Length).SequenceEqual(Magic))

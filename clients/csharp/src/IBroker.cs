@@ -6,8 +6,8 @@ using System.Threading.Tasks;
 namespace Ticketing
 {
     /// <summary>
-    /// What code needs of a <see cref="Broker"/>, so that its tests can pass a fake instead. A fake needs only
-    /// <see cref="AcquireSetAsync"/>, on which the other calls build.
+    /// The interface of <see cref="Broker"/>. Depend on it if you want to pass a fake broker in tests. A fake only has to
+    /// implement <see cref="AcquireSetAsync"/>, because the other methods have default implementations.
     /// </summary>
     public interface IBroker : IAsyncDisposable
     {
@@ -28,7 +28,8 @@ namespace Ticketing
             IEnumerable<string> keys, AcquireOptions options, Func<ITicket, Task> work, CancellationToken cancellationToken = default)
         {
             ITicket ticket = await AcquireSetAsync(keys, options, cancellationToken).ConfigureAwait(false);
-            // A wrapper around a broker hands on real tickets. A fake one may have ended from the start, to cause LeaseEnded.
+            // Check only real tickets, which a wrapper around a broker returns. A fake ticket may be expired on purpose, to test
+            // LeaseEnded.
             (ticket as Ticket)?.RefuseIfLate();
             await using (ticket.ConfigureAwait(false))
             {

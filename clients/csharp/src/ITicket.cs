@@ -5,7 +5,9 @@ using System.Threading.Tasks;
 
 namespace Ticketing
 {
-    /// <summary>What code needs of a <see cref="Ticket"/>, so that a fake <see cref="IBroker"/> can return its own.</summary>
+    /// <summary>
+    /// The interface of <see cref="Ticket"/>. Implement it for the tickets that your fake <see cref="IBroker"/> returns in tests.
+    /// </summary>
     public interface ITicket : IAsyncDisposable
     {
         /// <inheritdoc cref="Ticket.Keys"/>
@@ -42,7 +44,7 @@ namespace Ticketing
             }
             catch (TicketingException)
             {
-                // The lock ends with its lease.
+                // Disposing doesn't report a failed release. The lock ends with its lease at the latest.
             }
         }
     }

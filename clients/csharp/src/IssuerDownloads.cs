@@ -10,10 +10,10 @@ namespace Ticketing
     /// </summary>
     internal static class IssuerDownloads
     {
-        /// <summary><c>null</c> before .NET 5.</summary>
+        /// <summary>The property that turns off certificate downloads, or <c>null</c> before .NET 5.</summary>
         private static readonly PropertyInfo? DisableDownloads = typeof(X509ChainPolicy).GetProperty("DisableCertificateDownloads");
 
-        /// <summary><c>null</c> before .NET 7.</summary>
+        /// <summary>The property that sets a TLS handshake's chain policy, or <c>null</c> before .NET 7.</summary>
         private static readonly PropertyInfo? HandshakePolicy = typeof(SslClientAuthenticationOptions).GetProperty("CertificateChainPolicy");
 
         /// <summary>Returns a policy without revocation checks. Before .NET 5, it always allows downloads.</summary>

@@ -12,7 +12,7 @@ namespace Ticketing
     {
         private static readonly UTF8Encoding Strict = new UTF8Encoding(false, true);
 
-        /// <summary>Returns the bytes of a valid key.</summary>
+        /// <summary>Validates a key and returns its UTF-8 bytes.</summary>
         internal static byte[] Checked(string key)
         {
             if (key is null)

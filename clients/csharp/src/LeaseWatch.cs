@@ -4,11 +4,15 @@ using System.Threading;
 namespace Ticketing
 {
     /// <summary>
-    /// Cancels a token at the end of a lease. It looks again and again, because a suspension moves the end.
+    /// Cancels a token when a lease ends. It rechecks the clocks every second, because suspending the machine uses up lease time
+    /// that a single timer would miss.
     /// </summary>
     internal sealed class LeaseWatch
     {
-        /// <summary>Starting a thread waits for the scheduler, so many leases that end at once would hold up the shared loop.</summary>
+        /// <summary>
+        /// Starts the threads that cancel tokens. Starting a thread blocks briefly, so many leases ending at once would stall the
+        /// shared loop.
+        /// </summary>
         private static readonly Loop Starter = new Loop("leases");
 
         private readonly CancellationTokenSource end = new CancellationTokenSource();
@@ -18,8 +22,8 @@ namespace Ticketing
         private bool hasEnded;
 
         /// <summary>
-        /// Until it stops, the alarm keeps the ticket from the garbage collector: work that has only the token needs
-        /// it.
+        /// Creates the watch. While it is running, its alarm keeps the ticket from being garbage-collected, because the work may
+        /// have kept only the cancellation token.
         /// </summary>
         internal LeaseWatch(Ticket ticket)
         {
@@ -28,7 +32,8 @@ namespace Ticketing
         }
 
         /// <summary>
-        /// Returns the token, which is cancelled by then if the lease has ended. After a pause, the work can resume before the alarm fires.
+        /// Returns the token, cancelling it first if the lease has ended. This check is needed because after a process pause, the
+        /// work can resume before the alarm fires.
         /// </summary>
         internal CancellationToken CurrentToken()
         {
@@ -46,7 +51,9 @@ namespace Ticketing
             return end.Token;
         }
 
-        /// <summary>To be called before the program gets the token.</summary>
+        /// <summary>
+        /// Starts watching. Call this before the program can register callbacks, because it may cancel the token inline.
+        /// </summary>
         internal void Start()
         {
             if (NoticeEnd())
@@ -57,7 +64,7 @@ namespace Ticketing
 
         internal void LookSoon() => alarm.Set(TimeSpan.Zero);
 
-        /// <summary>The token is not cancelled after this.</summary>
+        /// <summary>Stops watching. If the end of the lease hasn't been noticed yet, the token will never be cancelled.</summary>
         internal void Stop()
         {
             lock (end)
@@ -83,7 +90,10 @@ namespace Ticketing
             }
         }
 
-        /// <summary>Cancelling the token runs the program's code, which may block. So it gets a thread of its own.</summary>
+        /// <summary>
+        /// Cancels the token on a new thread, because the program's callbacks may block. Returns false if no thread can be
+        /// started.
+        /// </summary>
         private bool TryCancelOnOwnThread()
         {
             try
@@ -98,7 +108,9 @@ namespace Ticketing
             }
         }
 
-        /// <summary>Returns whether the lease has ended while it was watched. Until then, it sets the alarm for the next look.</summary>
+        /// <summary>
+        /// Returns whether the lease ended before the watch was stopped. If both are still running, schedules the next check.
+        /// </summary>
         private bool NoticeEnd()
         {
             lock (end)

@@ -3,7 +3,7 @@ using System;
 namespace Ticketing
 {
     /// <summary>
-    /// The client's limits with their units. Those of the protocol are explained in the handbook's "Client protocol".
+    /// The client's limits and timeouts. The protocol's own limits are explained under "Client protocol" in the handbook.
     /// </summary>
     internal static class Limits
     {
@@ -30,10 +30,13 @@ namespace Ticketing
         internal const int FingerprintSizeBytes = 32;
         // end
 
-        /// <summary>Longest key for a name. It leaves room for the suffix of a minimum hold's key.</summary>
+        /// <summary>
+        /// The longest key that <see cref="Broker.KeyForName"/> returns. It leaves room for the <c>#min</c> suffix of a minimum
+        /// hold's key.
+        /// </summary>
         internal const int NameKeySizeBytesMax = 124;
 
-        /// <summary>How much of a longer name stays readable before its hash.</summary>
+        /// <summary>How many bytes of an overlong name are kept in its key, in front of the hash.</summary>
         internal const int NameHeadSizeBytesMax = 59;
 
         /// <summary>Longest time of a long wait: 7 days.</summary>
@@ -42,10 +45,10 @@ namespace Ticketing
         /// <summary>Longest hold: 30 days.</summary>
         internal const int HoldSecondsMax = 30 * 86_400;
 
-        /// <summary>Renewals of a long hold in the time of one lease.</summary>
+        /// <summary>How many times a long hold is renewed per lease period.</summary>
         internal const int RenewalsPerLease = 3;
 
-        /// <summary>Pending acquires of a broker.</summary>
+        /// <summary>The default limit on a broker's pending acquires.</summary>
         internal const int PendingCountDefault = 1024;
 
         internal const int PendingCountMax = 16_384;
@@ -56,47 +59,51 @@ namespace Ticketing
         /// <summary>Longest host in the default client name, so that the process id always fits.</summary>
         internal const int ClientHostSizeBytesMax = 64;
 
-        /// <summary>Bytes of requests per write.</summary>
+        /// <summary>The size at which the writer stops adding requests to a batch.</summary>
         internal const int WriteBatchSizeBytes = 16_384;
 
-        /// <summary>How long a connection may be idle before TCP asks whether it still exists.</summary>
+        /// <summary>How long a connection may be idle before TCP sends a keepalive probe.</summary>
         internal const int KeepAliveIdleSeconds = 20;
 
-        /// <summary>The time between these questions.</summary>
+        /// <summary>The time between TCP keepalive probes.</summary>
         internal const int KeepAliveIntervalSeconds = 5;
 
-        /// <summary>After so many unanswered questions, the connection is lost.</summary>
+        /// <summary>How many keepalive probes may go unanswered before TCP drops the connection.</summary>
         internal const int KeepAliveCount = 3;
 
-        /// <summary>Releases and withdrawals of a broker that go on after their time.</summary>
+        /// <summary>The most releases and withdrawals that a broker retries in the background at once.</summary>
         internal const int UnwantedCountMax = 16_384;
 
-        /// <summary>The addresses of one name that are tried.</summary>
+        /// <summary>The most IP addresses to try for one host name.</summary>
         internal const int AddressCountMax = 16;
 
-        /// <summary>The port of an address that has none.</summary>
+        /// <summary>The port to use if an address doesn't specify one.</summary>
         internal const int PortDefault = 5225;
 
         internal const int CaFileSizeBytesMax = 4 << 20;
 
         internal const int TokenFileSizeBytesMax = 256 << 10;
 
-        /// <summary>Longest URL or variable. A valid one with every byte escaped is shorter.</summary>
+        /// <summary>
+        /// The longest URL or environment variable accepted. It leaves room for a valid URL with every byte percent-encoded.
+        /// </summary>
         internal const int SettingSizeBytesMax = 64 << 10;
 
-        /// <summary>The thread of a loop ends if it has had nothing to do for so long.</summary>
+        /// <summary>How long a loop may be idle before its thread exits.</summary>
         internal static readonly TimeSpan LoopIdle = TimeSpan.FromSeconds(10);
 
-        /// <summary>How long the lookup of a name may take. A resolver asks its next name server only after 5 s.</summary>
+        /// <summary>
+        /// The timeout for a DNS lookup. It is generous because a resolver waits 5 s before it tries its next name server.
+        /// </summary>
         internal static readonly TimeSpan Lookup = TimeSpan.FromSeconds(30);
 
-        /// <summary>After this time, the next address of a name is tried too.</summary>
+        /// <summary>How long to wait for one IP address before trying the host's next address in parallel.</summary>
         internal static readonly TimeSpan AddressDelay = TimeSpan.FromMilliseconds(250);
 
-        /// <summary>For each address of a name.</summary>
+        /// <summary>The TCP connect timeout for each IP address.</summary>
         internal static readonly TimeSpan Connect = TimeSpan.FromSeconds(5);
 
-        /// <summary>Includes the TLS handshake.</summary>
+        /// <summary>The timeout for the TLS and protocol handshakes together.</summary>
         internal static readonly TimeSpan Handshake = TimeSpan.FromSeconds(10);
 
         internal static readonly TimeSpan BackoffMin = TimeSpan.FromMilliseconds(100);
@@ -106,53 +113,58 @@ namespace Ticketing
         internal static readonly TimeSpan LongSession = TimeSpan.FromSeconds(1);
 
         /// <summary>
-        /// How long after its wait an acquire may be neither answered nor withdrawn, and how long a server may be silent after
-        /// a probe.
+        /// How long past the end of its wait an acquire keeps waiting for an answer or a confirmed withdrawal. This is also the
+        /// longest that a server may stay silent after a probe.
         /// </summary>
         internal static readonly TimeSpan AnswerGrace = TimeSpan.FromSeconds(5);
 
-        /// <summary>A long wait without a connection checks this often whether its token is refused.</summary>
+        /// <summary>How often a long wait checks whether the broker cannot connect because its client token is refused.</summary>
         internal static readonly TimeSpan TokenCheckPause = TimeSpan.FromSeconds(5);
 
-        /// <summary>A request that stays unanswered on its session for so long counts as taken into the server's queue.</summary>
+        /// <summary>An acquire that stays unanswered for this long is assumed to be in the server's queue.</summary>
         internal static readonly TimeSpan Taken = TimeSpan.FromSeconds(2);
 
-        /// <summary>A long wait that no server has taken for so long causes a warning.</summary>
+        /// <summary>How long a long wait may fail to get into any server's queue before the broker warns.</summary>
         internal static readonly TimeSpan WarningDelay = TimeSpan.FromSeconds(10);
 
-        /// <summary>The least time between two such warnings of a broker.</summary>
+        /// <summary>The minimum time between a broker's warnings about long waits.</summary>
         internal static readonly TimeSpan WarningPause = TimeSpan.FromSeconds(60);
 
         /// <summary>How long an acquire with wait 0 may search for a server.</summary>
         internal static readonly TimeSpan Immediate = TimeSpan.FromSeconds(5);
 
-        /// <summary>How long a release is retried, and a withdrawal without a waiting caller.</summary>
+        /// <summary>
+        /// How long a release, or a withdrawal that no caller waits for, is retried before it moves to the slower background
+        /// retries.
+        /// </summary>
         internal static readonly TimeSpan ReleaseWindow = TimeSpan.FromSeconds(5);
 
         /// <summary>How long an attempt of a release may be unanswered before the next one is sent.</summary>
         internal static readonly TimeSpan ReleaseAttempt = TimeSpan.FromSeconds(2);
 
-        /// <summary>How long a release or a withdrawal goes on in the background.</summary>
+        /// <summary>How long a release or withdrawal is retried in total, including in the background.</summary>
         internal static readonly TimeSpan UnwantedWindow = TimeSpan.FromSeconds(600);
 
-        /// <summary>The pause between its attempts, once no caller waits for it.</summary>
+        /// <summary>The pause between background retries of a release or withdrawal.</summary>
         internal static readonly TimeSpan UnwantedPause = TimeSpan.FromSeconds(1);
 
         /// <summary>How long closing may take, even if a task of the broker is blocked.</summary>
         internal static readonly TimeSpan Close = TimeSpan.FromSeconds(6);
 
         /// <summary>
-        /// A session is suspected if no byte has come for so long after a release, a withdrawal or a probe.
+        /// How long the server may stay silent after a release, renewal, withdrawal or probe before a liveness check starts.
         /// </summary>
         internal static readonly TimeSpan Silence = TimeSpan.FromSeconds(2);
 
-        /// <summary>A suspected session must receive a byte within this time.</summary>
+        /// <summary>How long a liveness check waits for the server to send something before it closes the session.</summary>
         internal static readonly TimeSpan Suspicion = TimeSpan.FromMilliseconds(500);
 
-        /// <summary>A wall clock that gains more than this on the monotonic one shows a suspension.</summary>
+        /// <summary>
+        /// If the wall clock gains more than this on the monotonic clock, the machine is assumed to have been suspended.
+        /// </summary>
         internal static readonly TimeSpan ClockTolerance = TimeSpan.FromMilliseconds(50);
 
-        /// <summary>The longest time between two looks at the clocks while a program waits for the end of a lease.</summary>
+        /// <summary>The longest time between two checks of whether a watched lease has ended.</summary>
         internal static readonly TimeSpan LeaseCheckPause = TimeSpan.FromSeconds(1);
 
         /// <summary>How long an acquire may wait before a probe is sent, and the time between probes.</summary>

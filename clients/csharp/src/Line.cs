@@ -6,7 +6,8 @@ using System.Threading;
 namespace Ticketing
 {
     /// <summary>
-    /// The acquires that wait for a session or for the end of a pause. They are sent in the order of their calls.
+    /// The client-side queue of acquires that are waiting for a session or for their next retry. Acquires that are due are sent
+    /// in the order in which they were called.
     /// </summary>
     internal sealed class Line
     {
@@ -16,20 +17,22 @@ namespace Ticketing
         private readonly Alarm alarm;
         private long lastNumber;
 
-        /// <summary>Whether calls wait or are being sent.</summary>
+        /// <summary>Whether any acquire is in the line, or is just being sent from it.</summary>
         private volatile bool isOccupied;
 
-        /// <param name="current">Gives the session for acquires, or <c>null</c>.</param>
+        /// <param name="current">Returns the session that acquires should use, or <c>null</c> if none is usable.</param>
         internal Line(Func<Session?> current)
         {
             this.current = current;
             alarm = new Alarm(SendDue);
         }
 
-        /// <summary>The session for a new call, or <c>null</c> if the call has to <see cref="Join"/>.</summary>
+        /// <summary>
+        /// The session over which a new acquire can be sent immediately, or <c>null</c> if it has to <see cref="Join"/> the line.
+        /// </summary>
         internal Session? Bypass => isOccupied ? null : current();
 
-        /// <summary>Numbers a call that begins.</summary>
+        /// <summary>Returns the sequence number for a new call.</summary>
         internal long NextNumber() => Interlocked.Increment(ref lastNumber);
 
         /// <summary>Adds a new call behind all others.</summary>
@@ -41,7 +44,7 @@ namespace Ticketing
             }
         }
 
-        /// <summary>Adds a call that is to be sent again at that time.</summary>
+        /// <summary>Adds a call that will be sent at <paramref name="dueAt"/>, in the order of its original number.</summary>
         internal Place Rejoin(long number, TimeSpan dueAt, Action<Session> send)
         {
             var place = new Place(number, dueAt, send);
@@ -55,7 +58,9 @@ namespace Ticketing
             return place;
         }
 
-        /// <summary>Holds new calls back for the shortest pause, in which refused ones return to the line.</summary>
+        /// <summary>
+        /// Delays new calls by the shortest retry pause, so that calls which were just refused can rejoin the line ahead of them.
+        /// </summary>
         internal void HoldBack() => Rejoin(NextNumber(), Clock.Now + Limits.RetryPauseMin, session => { });
 
         internal void Leave(Place place)
@@ -67,9 +72,7 @@ namespace Ticketing
             }
         }
 
-        /// <summary>
-        /// Sees to it that the next call is sent when it is due. To be called when the session for acquires changes.
-        /// </summary>
+        /// <summary>Sets the alarm for the next call that is due. Call this whenever the session for acquires changes.</summary>
         internal void Wake()
         {
             lock (gate)
@@ -81,7 +84,9 @@ namespace Ticketing
             }
         }
 
-        /// <summary>All calls take one session, because two would not keep their order.</summary>
+        /// <summary>
+        /// Sends the calls that are due. They all use the same session, because they could overtake each other on different ones.
+        /// </summary>
         private void SendDue()
         {
             lock (gate)

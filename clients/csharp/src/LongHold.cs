@@ -5,8 +5,8 @@ using System.Threading.Tasks;
 namespace Ticketing
 {
     /// <summary>
-    /// Keeps a lock until its bound by renewing its lease. It does not keep the ticket from the garbage collector, unless
-    /// the program has asked for the end of the lease.
+    /// Renews a lock's lease until the hold reaches its <c>holdMax</c>. It doesn't keep the ticket from being garbage-collected,
+    /// unless the program has read <see cref="Ticket.LeaseEnd"/>.
     /// </summary>
     internal sealed class LongHold
     {
@@ -17,10 +17,16 @@ namespace Ticketing
         private readonly Bell bell = new Bell();
         private readonly object gate = new object();
 
-        /// <summary>The lease that the last confirmed renewal began. No caller sees it before the first.</summary>
+        /// <summary>
+        /// The current lease, counted from the start of the last confirmed renewal. Callers don't see it until the first renewal
+        /// is confirmed.
+        /// </summary>
         private Grant term;
 
-        /// <summary>The earliest ends that were seen of the term and of the whole hold.</summary>
+        /// <summary>
+        /// The earliest end computed so far for the current lease, so that setting the wall clock back cannot extend it.
+        /// <see cref="holdEnd"/> does the same for the whole hold.
+        /// </summary>
         private TimeSpan termEnd = TimeSpan.MaxValue;
 
         private TimeSpan holdEnd = TimeSpan.MaxValue;
@@ -38,7 +44,7 @@ namespace Ticketing
             term = grant.From(begunAt, lease);
         }
 
-        /// <summary>At least zero. Once it is zero, it stays so.</summary>
+        /// <summary>How much longer the lock can be relied on. Once this reaches zero, it stays zero.</summary>
         internal TimeSpan Remaining
         {
             get
@@ -53,11 +59,12 @@ namespace Ticketing
             }
         }
 
-        /// <summary>Lets the watch look at once if the hold is lost.</summary>
+        /// <summary>Registers the watch to notify as soon as the hold is lost.</summary>
         internal void Watch(LeaseWatch leaseWatch) => watch = leaseWatch;
 
         /// <summary>
-        /// Sends the first renewal, which shows whether the server allows long holds. The outcome is that of a release.
+        /// Sends the first renewal, which shows whether the server allows long holds. A renewal is encoded as a release, so
+        /// <see cref="ReleaseOutcome.Released"/> means that it succeeded, and <c>null</c> that no definite answer came.
         /// </summary>
         internal Task<ReleaseOutcome?> Confirm() =>
             Run(new Release(router, renewalKeys, bound.Token, begunAt + Limits.ReleaseWindow, false));
@@ -86,7 +93,7 @@ namespace Ticketing
             }
         }
 
-        /// <summary>Renews the lease no more, and ignores later answers.</summary>
+        /// <summary>Stops renewing the lease, and ignores any answer that is still outstanding.</summary>
         internal void Stop()
         {
             lock (gate)
@@ -117,7 +124,7 @@ namespace Ticketing
             }
         }
 
-        /// <summary>Returns whether the hold goes on.</summary>
+        /// <summary>Renews the lease once. Returns false if the hold has ended or was stopped.</summary>
         private async Task<bool> RenewAgain()
         {
             begunAt = Clock.Now;
@@ -163,7 +170,9 @@ namespace Ticketing
             }
         }
 
-        /// <summary>A renewal while the work goes on. No refusal ends it, because another node may accept it.</summary>
+        /// <summary>
+        /// Any renewal after the first. It is retried even after an error reply, because another node may accept it.
+        /// </summary>
         private sealed class LaterRenewal : Release
         {
             private readonly LongHold hold;
@@ -174,7 +183,9 @@ namespace Ticketing
                 this.hold = hold;
             }
 
-            /// <summary>A suspension may end the hold before the deadline.</summary>
+            /// <summary>
+            /// Whether the hold has ended, which can happen before the renewal's deadline if the machine was suspended.
+            /// </summary>
             protected override bool IsObsolete => hold.Remaining == TimeSpan.Zero;
 
             protected override Reply Interpret(Reply reply) =>

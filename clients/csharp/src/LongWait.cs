@@ -4,8 +4,8 @@ using System.Threading;
 namespace Ticketing
 {
     /// <summary>
-    /// Keeps a long wait from trying in vain for days: with a refused token, with a withdrawal that has no caller, or without
-    /// anyone learning that no server takes it.
+    /// Supervises a long wait, so that it doesn't retry in vain for days. It fails the call if the client token is refused, warns
+    /// if no server queues the request, and limits a pending withdrawal once the call has ended.
     /// </summary>
     internal sealed class LongWait : IDisposable
     {
@@ -22,12 +22,12 @@ namespace Ticketing
         private volatile bool isBusy;
         private volatile bool isRefused;
 
-        /// <summary>When the call began, or when its last request that a server had taken was answered or lost.</summary>
+        /// <summary>When the call was last known to be in a server's queue, or when it began if it hasn't been queued yet.</summary>
         private long takenUntilTicks = Clock.Now.Ticks;
 
         /// <param name="router">Knows whether the token is refused.</param>
-        /// <param name="bell">Wakes the call if it is.</param>
-        /// <param name="warning">Is told for how long no server has taken the call.</param>
+        /// <param name="bell">Wakes the call if the token is refused.</param>
+        /// <param name="warning">Warns if the call stays out of the servers' queues for too long.</param>
         /// <param name="key">The call's first key.</param>
         /// <param name="deadline">The end of the wait.</param>
         internal LongWait(Router router, Bell bell, WaitWarning warning, byte[] key, TimeSpan deadline)
@@ -42,7 +42,7 @@ namespace Ticketing
             alarm.Set(Limits.TokenCheckPause);
         }
 
-        /// <summary>Whether a check has found the token refused, and no connection usable.</summary>
+        /// <summary>Whether the last check found that the client token was refused and no connection was usable.</summary>
         internal bool IsRefused => isRefused;
 
         /// <summary>Cancelled when the call has ended.</summary>
@@ -54,26 +54,26 @@ namespace Ticketing
             ended.Cancel();
         }
 
-        /// <summary>The call makes its next request.</summary>
+        /// <summary>Records that the call is starting a new attempt.</summary>
         internal void Begin(Request request)
         {
             isWithdrawing = false;
             current = request;
         }
 
-        /// <summary>The request has an answer after which the call goes on.</summary>
+        /// <summary>Records a reply that the call will respond to with a retry.</summary>
         internal void Answered(Request request, Reply reply, TimeSpan at)
         {
             isBusy = reply.Op == 'B';
             Count(reply.Op == 'T' || at - request.SentAt >= Limits.Taken, at);
         }
 
-        /// <summary>The request is lost, and about to be withdrawn.</summary>
+        /// <summary>Records that the request's session has ended, so the request is about to be withdrawn.</summary>
         internal void Lost(Request request)
         {
             TimeSpan now = Clock.Now;
             Count(now - request.SentAt >= Limits.Taken, now);
-            // Only now, so that a check on another thread does not count the time in the queue.
+            // Set this after Count(), so that a concurrent check doesn't mistake the time spent in the queue for an outage.
             isWithdrawing = true;
         }
 

@@ -6,16 +6,16 @@ using System.Threading.Tasks;
 namespace Ticketing
 {
     /// <summary>
-    /// A thread that runs tasks and alarms, one at a time. A program may block every thread of .NET's pool, on which timers
-    /// and asynchronous sockets depend too, and its locks must still be granted and renewed.
+    /// A dedicated thread that runs continuations and alarms one at a time. It lets locks be acquired and renewed even if the
+    /// program blocks the whole thread pool, which .NET's timers and asynchronous sockets depend on.
     /// </summary>
     /// <remarks>
-    /// A task that begins in <see cref="Run{T}"/> comes back to this thread after each <c>await</c>. So it must not use
-    /// <c>ConfigureAwait(false)</c>, <c>Task.Delay</c> or <c>CancelAfter</c>, which lead to the pool.
+    /// A task started by <see cref="Run{T}"/> resumes on this thread after each <c>await</c>. It must not use
+    /// <c>ConfigureAwait(false)</c>, <c>Task.Delay</c> or <c>CancelAfter</c>, because they depend on the thread pool.
     /// </remarks>
     internal sealed class Loop : SynchronizationContext
     {
-        /// <summary>Runs the calls and renewals of all brokers. So it never blocks, and never runs the program's code.</summary>
+        /// <summary>The loop for all brokers' calls and renewals. Code on it must not block or call the program's code.</summary>
         internal static readonly Loop Shared = new Loop("loop");
 
         private readonly string name;
@@ -26,7 +26,9 @@ namespace Ticketing
         private bool hasThread;
         private TimeSpan busyAt;
 
-        /// <summary>The end of the thread's last sleep. A later alarm need not wake it.</summary>
+        /// <summary>
+        /// When the thread's latest sleep is due to end. Setting an alarm for a later time doesn't have to wake the thread.
+        /// </summary>
         private TimeSpan wakesAt;
 
         internal Loop(string name)
@@ -44,8 +46,8 @@ namespace Ticketing
         }
 
         /// <summary>
-        /// Begins a task on the calling thread, and continues it on this loop. The result may be handed to the program: a
-        /// thread that blocks on it is woken directly, and no continuation of it runs on the loop.
+        /// Starts a task on the calling thread, and continues it on this loop. The returned task is safe to give to the program:
+        /// blocking on it needs no pool thread, and the program's continuations don't run on the loop.
         /// </summary>
         internal Task<T> Run<T>(Func<Task<T>> begin)
         {
@@ -69,7 +71,7 @@ namespace Ticketing
             return true;
         });
 
-        /// <summary>Replaces the time of an alarm. <c>null</c> turns it off.</summary>
+        /// <summary>Sets when an alarm fires, or cancels it if the time is <c>null</c>.</summary>
         internal void Schedule(Alarm alarm, TimeSpan? dueAt)
         {
             lock (gate)
@@ -118,7 +120,7 @@ namespace Ticketing
             }
         }
 
-        /// <summary>Returns false if nothing is ready.</summary>
+        /// <summary>Runs the next continuation or due alarm. Returns false if there is none.</summary>
         private bool RunNext()
         {
             (SendOrPostCallback Call, object? State) next;
@@ -143,7 +145,9 @@ namespace Ticketing
             return true;
         }
 
-        /// <summary>Sleeps until something may be ready. Returns false if the thread ends, because it has long been idle.</summary>
+        /// <summary>
+        /// Sleeps until there may be work. Returns false if the thread has been idle for so long that it should exit.
+        /// </summary>
         private bool Sleep()
         {
             TimeSpan time;

@@ -14,7 +14,9 @@ namespace Ticketing
         private readonly Func<string, IPAddress[]> resolve;
         private readonly TimeSpan limit;
 
-        /// <summary>The lookup whose result has not been taken. One that is too slow serves the next attempt.</summary>
+        /// <summary>
+        /// The lookup whose result hasn't been used yet. If it times out, the next connection attempt keeps waiting for it.
+        /// </summary>
         private volatile Task<IPAddress[]>? pending;
 
         internal NameLookup(string host, Func<string, IPAddress[]> resolve, TimeSpan limit)

@@ -2,7 +2,7 @@ using System;
 
 namespace Ticketing
 {
-    /// <summary>Tells the server the client's name. A session treats it like a note, whose answer nobody waits for.</summary>
+    /// <summary>Sends the client's name to the server. As with a note, nobody waits for the answer.</summary>
     internal sealed class NameRequest : Request
     {
         private readonly string name;
@@ -19,7 +19,7 @@ namespace Ticketing
 
         protected override void Ended(End end, Reply reply)
         {
-            // A server that does not know names refuses the request, which does no harm.
+            // An older server that doesn't support client names refuses the request, which is harmless.
         }
     }
 }

@@ -4,7 +4,8 @@ using System.Threading;
 namespace Ticketing
 {
     /// <summary>
-    /// Makes the notes of a broker. A note tells when an acquire was first sent, so that it keeps its place in a queue.
+    /// Creates a broker's notes. A note is a queue position hint: it tells the server when a retried acquire was first sent, so
+    /// that the acquire keeps its place.
     /// </summary>
     internal sealed class Notes
     {
@@ -13,7 +14,8 @@ namespace Ticketing
         private long lastFirst;
 
         /// <summary>
-        /// The time of a first sending, in microseconds. It is above 0, and above all that were returned before.
+        /// Returns the timestamp, in microseconds, for an acquire that is being sent for the first time. The timestamps are
+        /// positive and strictly increasing.
         /// </summary>
         internal long First(TimeSpan now)
         {
@@ -28,7 +30,7 @@ namespace Ticketing
             }
         }
 
-        /// <summary>The note for an acquire whose call got this value from <see cref="First"/>.</summary>
+        /// <summary>Creates the note for a retried acquire, given the timestamp that <see cref="First"/> returned for it.</summary>
         internal Request Make(long first) => new Note(this, first);
 
         private sealed class Note : Request
@@ -50,7 +52,7 @@ namespace Ticketing
 
             protected override void Ended(End end, Reply reply)
             {
-                // The answer means nothing.
+                // A note is only a hint, so its answer is ignored.
             }
         }
     }

@@ -12,7 +12,10 @@ namespace Ticketing
     /// <summary>The settings of a broker.</summary>
     public sealed class BrokerOptions : BrokerOptionsCompatibility
     {
-        /// <summary>Creates options without addresses, for a configuration that adds them.</summary>
+        /// <summary>
+        /// Creates options without addresses. Add them through <see cref="Addresses"/>, <see cref="WithUrl"/> or
+        /// <see cref="WithEnvironment"/>.
+        /// </summary>
         public BrokerOptions()
         {
         }
@@ -25,11 +28,15 @@ namespace Ticketing
         }
 
         /// <summary>
-        /// One <c>host:port</c> or <c>[ipv6]:port</c>, or those of a cluster in any order. The default port is 5225.
+        /// The address of a single server, or the addresses of a cluster's 3 or 5 nodes in any order. Write each as
+        /// <c>host:port</c> or <c>[ipv6]:port</c>. The default port is 5225.
         /// </summary>
         public IList<string> Addresses { get; set; } = new List<string>();
 
-        /// <summary>The cluster's fingerprint, 64 hexadecimal digits. It selects cluster mode.</summary>
+        /// <summary>
+        /// The 64 hexadecimal digits that identify a cluster, which each node prints at startup. Leave this <c>null</c> for a
+        /// single server.
+        /// </summary>
         public string? Fingerprint { get; set; }
 
         /// <summary>
@@ -38,13 +45,18 @@ namespace Ticketing
         /// </summary>
         public byte[]? Token { get; set; }
 
-        /// <summary>The TLS settings. <c>null</c> turns TLS off.</summary>
+        /// <summary>
+        /// The TLS settings. With the default, <c>null</c>, TLS is off unless the URL or the environment turns it on.
+        /// </summary>
         public TlsOptions? Tls { get; set; }
 
-        /// <summary>How many acquires may be pending on the broker: 1–16,384, 1024 by default.</summary>
+        /// <summary>
+        /// How many acquires may be pending at once: 1–16,384, and 1024 by default. Further acquires fail with
+        /// <see cref="ClientCapacityException"/>.
+        /// </summary>
         public int PendingCountMax { get; set; } = Limits.PendingCountDefault;
 
-        /// <summary>Gets the events of the broker. <c>null</c> for none.</summary>
+        /// <summary>An optional listener that receives the broker's events, for metrics and logs.</summary>
         public BrokerListener? Listener { get; set; }
 
         /// <summary>
@@ -54,23 +66,30 @@ namespace Ticketing
         /// </summary>
         public string? ClientName { get; set; }
 
-        /// <summary>The variables of the process, or those that were given to <see cref="WithEnvironment"/>.</summary>
+        /// <summary>
+        /// Looks up an environment variable, using the function passed to <see cref="WithEnvironment"/> if there was one.
+        /// </summary>
         internal Func<string, string?> LookUpVariable { get; private set; } = Environment.GetEnvironmentVariable;
 
         internal WallClock WallClock { get; set; } = WallClock.System;
 
-        /// <summary>Tests give one with shorter times.</summary>
+        /// <summary>Lets tests substitute a long-wait warning with shorter delays.</summary>
         internal WaitWarning? WaitWarning { get; set; }
 
-        /// <summary>What a URL or the environment has said.</summary>
+        /// <summary>The settings that were read from a URL or the environment, if any.</summary>
         internal Target? Origin { get; private set; }
 
         /// <summary>
-        /// Takes settings from a URL: <c>ticketing://[TOKEN@]HOST[:PORT][,…][?fingerprint=HEX&amp;token_file=PATH]</c>. With
-        /// <c>ticketings://</c>, connections use TLS, and it also takes <c>ca</c> and <c>server_name</c>. The properties
-        /// stay as they are. They may complete the URL, but not contradict it. The broker reads the files when it is created.
+        /// Reads settings from a URL: <c>ticketing://[TOKEN@]HOST[:PORT][,…][?fingerprint=HEX&amp;token_file=PATH]</c>. Use
+        /// <c>ticketings://</c> for TLS, which also allows the <c>ca</c> and <c>server_name</c> parameters.
         /// </summary>
-        /// <param name="url">The URL. It replaces an earlier one, and the environment.</param>
+        /// <remarks>
+        /// This doesn't change the properties of these options. You can use them to add settings, but not to contradict the URL.
+        /// Files named in the URL are read when the broker is created.
+        /// </remarks>
+        /// <param name="url">
+        /// The URL. It replaces the settings from any earlier call of this method or <see cref="WithEnvironment"/>.
+        /// </param>
         /// <returns>The same options.</returns>
         /// <exception cref="InvalidInputException">The URL is invalid.</exception>
         public BrokerOptions WithUrl(string url)
@@ -81,12 +100,12 @@ namespace Ticketing
         }
 
         /// <summary>
-        /// Takes settings from <c>TICKETING_URL</c>, as <see cref="WithUrl"/> does, and from the other variables of the command
-        /// line. If nothing gives an address, it is <c>127.0.0.1:5225</c>.
+        /// Reads settings from <c>TICKETING_URL</c>, as <see cref="WithUrl"/> does, and from the other environment variables that
+        /// configure a connection, such as <c>TICKETING_TOKEN_FILE</c>. The default address is <c>127.0.0.1:5225</c>.
         /// </summary>
         /// <param name="variables">
-        /// Returns the value of a variable, or <c>null</c>. By default, those of the process. If it has no
-        /// <c>TICKETING_CLIENT_NAME</c>, that of the process still applies.
+        /// An optional function to use instead of the process's environment. It returns a variable's value, or <c>null</c> if it
+        /// isn't set. Only <c>TICKETING_CLIENT_NAME</c> falls back to the process's environment.
         /// </param>
         /// <returns>The same options.</returns>
         /// <exception cref="InvalidInputException">A variable is invalid, or contradicts another.</exception>
@@ -97,7 +116,7 @@ namespace Ticketing
             return this;
         }
 
-        /// <summary>Sets the token from a string.</summary>
+        /// <summary>Sets the client token, which authenticates your program, from a string.</summary>
         /// <param name="token">16–4096 bytes of UTF-8.</param>
         /// <returns>The same options.</returns>
         public BrokerOptions WithToken(string token)
@@ -106,7 +125,7 @@ namespace Ticketing
             return this;
         }
 
-        /// <summary>Options whose properties have all that the URL or the environment says.</summary>
+        /// <summary>Returns these options merged with the settings from the URL or the environment. Throws if they conflict.</summary>
         internal BrokerOptions Completed()
         {
             if (Origin is null)
@@ -131,13 +150,24 @@ namespace Ticketing
         }
     }
 
-    /// <summary>The times of an acquire. Immutable.</summary>
+    /// <summary>
+    /// How long an acquire waits for a lock, and how long the lock lasts. Immutable, so you can reuse it for many calls.
+    /// </summary>
     public sealed class AcquireOptions
     {
-        /// <summary>Creates the options.</summary>
-        /// <param name="wait">Longest time in the queue, 0–255 s, rounded up to whole seconds. 0 is one immediate try.</param>
-        /// <param name="lease">1–250 s, whole seconds.</param>
-        /// <param name="budget">Least time that the work needs, less than the lease.</param>
+        /// <summary>Creates the options for an acquire with the given wait and lease.</summary>
+        /// <param name="wait">
+        /// How long to wait for the lock before throwing <see cref="LockTimeoutException"/>: 0–255 s, rounded up to whole
+        /// seconds. A wait of 0 tries once without queueing.
+        /// </param>
+        /// <param name="lease">
+        /// How long the lock lasts unless you release it: 1–250 whole seconds. Without <see cref="WithHoldMax"/>, allow 3 s more
+        /// than the work needs, because queueing can use about 2 s of the lease.
+        /// </param>
+        /// <param name="budget">
+        /// How much of the lease must remain when you get the lock. With less, the call releases the lock and throws
+        /// <see cref="InsufficientLeaseException"/>. It must be shorter than the lease, and defaults to 0.
+        /// </param>
         /// <exception cref="InvalidInputException">A value is out of range.</exception>
         public AcquireOptions(TimeSpan wait, TimeSpan lease, TimeSpan budget = default)
         {
@@ -168,7 +198,7 @@ namespace Ticketing
             Budget = budget;
         }
 
-        /// <summary>The wait of the whole call.</summary>
+        /// <summary>How long the call may wait in total, across all its attempts.</summary>
         internal int WaitSeconds { get; private set; }
 
         internal bool IsLongWait { get; private set; }
@@ -177,11 +207,14 @@ namespace Ticketing
 
         internal TimeSpan Budget { get; }
 
-        /// <summary>The bound of a long hold, or zero.</summary>
+        /// <summary>The longest duration of a long hold, or zero if the lease isn't renewed.</summary>
         internal TimeSpan HoldMax { get; private set; }
 
         /// <summary>
-        /// Returns a copy that keeps the lock for up to this time by renewing its lease. The server must allow long holds.
+        /// Returns a copy that asks for a long hold: the broker renews the lease until you release the lock or this time has
+        /// passed. The servers must run with <c>TICKETING_LONG_HOLDS=true</c>, or the acquire throws
+        /// <see cref="HoldRefusedException"/>. If the hold is lost or reaches its limit, <see cref="Ticket.LeaseEnd"/> is
+        /// cancelled.
         /// </summary>
         /// <param name="holdMax">Whole seconds, from the lease to 30 days.</param>
         /// <returns>The new options.</returns>
@@ -203,9 +236,9 @@ namespace Ticketing
         }
 
         /// <summary>
-        /// Returns a copy with a long wait in place of the wait: the broker keeps asking for the lock for up to this time, even
-        /// through an outage, and the call keeps its place in the queue. While no server takes the request, the broker warns on
-        /// standard error. Work that may outlast the lease also needs <see cref="WithHoldMax"/>.
+        /// Returns a copy that replaces the wait with a long wait: the broker keeps asking for the lock for up to this time, even
+        /// through an outage, and the call keeps its place in the queue. If no server queues the request for 10 s, the broker
+        /// warns on standard error. Work that may outlast the lease also needs <see cref="WithHoldMax"/>.
         /// </summary>
         /// <param name="waitMax">From 0 to 7 days, rounded up to whole seconds. 0 is one immediate try.</param>
         /// <returns>The new options.</returns>
@@ -238,7 +271,7 @@ namespace Ticketing
             Port = port;
         }
 
-        /// <summary>The address as the program gave it, with its port.</summary>
+        /// <summary>The address as the program wrote it, with the default port added if it had none.</summary>
         internal string Address { get; }
 
         internal string Host { get; }
@@ -252,7 +285,7 @@ namespace Ticketing
         {
             if (address.Contains("://") || address.Contains('@'))
             {
-                // It is not quoted, because it may have a token.
+                // Don't quote the address in the error, because it may contain a token.
                 throw new InvalidInputException(
                     "an address is a URL, or a part of one; give the URL to Broker.FromUrl or BrokerOptions.WithUrl");
             }
@@ -283,7 +316,7 @@ namespace Ticketing
         }
     }
 
-    /// <summary>Valid broker options.</summary>
+    /// <summary>A broker's options after parsing and validation.</summary>
     internal sealed class Settings
     {
         internal Settings(BrokerOptions options)
@@ -321,7 +354,7 @@ namespace Ticketing
 
         internal int PendingCountMax { get; }
 
-        /// <summary><c>null</c> if the broker sends no name.</summary>
+        /// <summary>The client name to send to servers, or <c>null</c> to send none.</summary>
         internal string? ClientName { get; }
 
         private static byte[] ParseFingerprint(string text)
@@ -347,7 +380,7 @@ namespace Ticketing
             if (token is null || token.Length == 0)
             {
                 Endpoint? remote = endpoints.FirstOrDefault(endpoint => !endpoint.IsLoopback);
-                // In a URL that lacks its host, the token stands in that place.
+                // Don't quote a host from a URL: if the user left the host out, the token was parsed as the host.
                 string address = options.Origin is null ? $"address {remote?.Address}" : "a remote host";
                 return remote is null
                     ? Array.Empty<byte>()

@@ -4,7 +4,9 @@ using System.Threading.Tasks;
 
 namespace Ticketing
 {
-    /// <summary>Starts threads for work that blocks, and must not wait for a free thread of the pool. They keep no process alive.</summary>
+    /// <summary>
+    /// Starts dedicated threads for blocking work that must not wait for the thread pool. They don't keep the process alive.
+    /// </summary>
     internal static class OwnThread
     {
         internal static void Start(string name, Action work)

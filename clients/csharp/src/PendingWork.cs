@@ -4,15 +4,17 @@ using System.Threading.Tasks;
 namespace Ticketing
 {
     /// <summary>
-    /// Counts the work that closing waits for: calls, releases and withdrawals. Work that leads to other work ends after
-    /// that has begun.
+    /// Counts the calls, releases and withdrawals that closing the broker waits for. Work that triggers more work must begin the
+    /// new work before it ends, so that the count doesn't reach 0 in between.
     /// </summary>
     internal sealed class PendingWork
     {
         private readonly TaskCompletionSource<bool> settled =
             new TaskCompletionSource<bool>(TaskCreationOptions.RunContinuationsAsynchronously);
 
-        /// <summary>The open broker itself counts as 1. At 0, nothing can begin any more.</summary>
+        /// <summary>
+        /// The number of operations in progress, plus 1 while the broker is open. Once it is 0, no more work can begin.
+        /// </summary>
         private int count = 1;
 
         /// <summary>Completes when the broker is closed and no work is under way.</summary>

@@ -5,7 +5,7 @@ using System.Text;
 
 namespace Ticketing
 {
-    /// <summary>The server's message is invalid. The session ends.</summary>
+    /// <summary>The server sent an invalid message, which ends the connection.</summary>
     internal sealed class ProtocolFault : IOException
     {
         internal ProtocolFault(string message)
@@ -36,21 +36,27 @@ namespace Ticketing
 
         internal char Op { get; }
 
-        /// <summary>The id of the request; 0 for <c>L</c>, which is not an answer.</summary>
+        /// <summary>The id of the request being answered, or 0 for a leader announcement.</summary>
         internal ulong RequestId { get; }
 
-        /// <summary>The token of <c>A</c> and <c>S</c>, else 0.</summary>
+        /// <summary>The fencing token of a grant, or 0 for other replies.</summary>
         internal ulong Token { get; }
 
-        /// <summary>The slot of <c>M</c> and <c>L</c> (255 if none), the error code of <c>E</c>, else 0.</summary>
+        /// <summary>
+        /// The leader's slot in a Moved or Leader reply (<see cref="NoSlot"/> if unknown), the error code in a Refused reply, and
+        /// otherwise 0.
+        /// </summary>
         internal byte Detail { get; }
 
         internal bool IsGrant => Op == 'A' || Op == 'S';
 
-        /// <summary>Whether the server did nothing because it is not the leader.</summary>
+        /// <summary>Whether the server did nothing because it isn't the leader, or isn't serving requests at the moment.</summary>
         internal bool IsNotLeader => Op == 'M' || (Op == 'E' && (Detail == CodeNotActive || Detail == CodeNoLeader));
 
-        /// <summary>Whether a leader might have answered otherwise.</summary>
+        /// <summary>
+        /// Whether the reply is Indeterminate or comes from a server that isn't an active leader, and so gives no definite
+        /// result.
+        /// </summary>
         internal bool IsUndecided => Op == 'I' || IsNotLeader;
 
         public bool Equals(Reply other) =>
@@ -87,22 +93,20 @@ namespace Ticketing
     {
         internal const int HeadSize = 3;
 
-        /// <summary>A <c>G</c> with the most and longest keys.</summary>
+        /// <summary>The size of the largest request: releasing a full set of maximum-length keys.</summary>
         internal const int FrameSizeMax = HeadSize + ReleaseFixedSize + 1 + (Limits.SetKeyCountMax * (1 + Limits.KeySizeBytesMax));
 
         private const int AcquireFixedSize = 10;
         private const int ReleaseFixedSize = 16;
 
-        /// <summary>A space, and room for a time.</summary>
+        /// <summary>The placeholder key of a note: a space, followed by 8 bytes that are overwritten with the current time.</summary>
         private static readonly byte[][] NoteKeys = { new byte[] { (byte)' ', 0, 0, 0, 0, 0, 0, 0, 0 } };
 
         internal static char AcquireKind(byte[][] keys) => keys.Length == 1 ? 'A' : 'S';
 
         internal static char ReleaseKind(byte[][] keys) => keys.Length == 1 ? 'R' : 'G';
 
-        /// <summary>
-        /// Encodes an <c>A</c> for one key or an <c>S</c> for a set. The keys are valid and ascending.
-        /// </summary>
+        /// <summary>Encodes an acquire for one key or a set. The keys must be valid and in ascending order.</summary>
         internal static int Acquire(Span<byte> room, ulong requestId, byte waitSeconds, byte leaseSeconds, byte[][] keys)
         {
             int size = WriteFrame(room, AcquireKind(keys), AcquireFixedSize, requestId, keys);
@@ -111,9 +115,7 @@ namespace Ticketing
             return size;
         }
 
-        /// <summary>
-        /// Encodes an <c>R</c> for one key or a <c>G</c> for a set. The keys are valid and ascending.
-        /// </summary>
+        /// <summary>Encodes a release for one key or a set. The keys must be valid and in ascending order.</summary>
         internal static int Release(Span<byte> room, ulong requestId, ulong token, byte[][] keys)
         {
             int size = WriteFrame(room, ReleaseKind(keys), ReleaseFixedSize, requestId, keys);
@@ -121,11 +123,13 @@ namespace Ticketing
             return size;
         }
 
-        /// <summary>Encodes the client's name: an <c>R</c> with the token 1, whose key begins with a line feed.</summary>
+        /// <summary>Encodes the client's name as a release with token 1, whose key is a line feed followed by the name.</summary>
         internal static int Name(Span<byte> room, ulong requestId, string name) =>
             Release(room, requestId, 1, new[] { Encoding.UTF8.GetBytes("\n" + name) });
 
-        /// <summary>Encodes a note: an <c>R</c> whose key begins with a space. Both times are in microseconds.</summary>
+        /// <summary>
+        /// Encodes a note (a queue position hint) as a release whose key begins with a space. Both times are in microseconds.
+        /// </summary>
         internal static int Note(Span<byte> room, ulong requestId, long first, long now)
         {
             int size = Release(room, requestId, (ulong)first, NoteKeys);
@@ -134,8 +138,8 @@ namespace Ticketing
         }
 
         /// <summary>
-        /// Returns the keys of the <c>R</c> that withdraws an acquire. The nonce is that of the session that carried the
-        /// acquire. The token is the acquire's request id.
+        /// Returns the special key that turns a release into a withdrawal. It contains the nonce of the session that sent the
+        /// acquire. The release must carry the acquire's request id as its token.
         /// </summary>
         internal static byte[][] WithdrawalKeys(byte[] nonce)
         {
@@ -143,14 +147,16 @@ namespace Ticketing
             return new[] { Encoding.ASCII.GetBytes("\0" + digits) };
         }
 
-        /// <summary>Returns the keys of the <c>G</c> that renews the lease of a grant with this first key.</summary>
+        /// <summary>
+        /// Returns the special key set that turns a release into a lease renewal: a space, and the lock's first key.
+        /// </summary>
         internal static byte[][] RenewalKeys(byte[] key) => new[] { new[] { (byte)' ' }, key };
 
         /// <summary>
         /// Decodes the reply at the start of <paramref name="bytes"/>. Returns its size, 0 if it is incomplete.
         /// </summary>
         /// <param name="bytes">The received bytes that are not decoded yet.</param>
-        /// <param name="voterCount">The number of slots; 0 in single mode.</param>
+        /// <param name="voterCount">The number of nodes in the cluster, or 0 for a single server.</param>
         /// <param name="reply">The reply.</param>
         internal static int Decode(ReadOnlySpan<byte> bytes, int voterCount, out Reply reply)
         {

@@ -4,7 +4,7 @@ using System.Threading.Tasks;
 
 namespace Ticketing
 {
-    /// <summary>Starts the releases and withdrawals of a broker. Their number has no limit.</summary>
+    /// <summary>Starts a broker's releases and withdrawals. Unlike acquires, any number of them may be pending.</summary>
     internal sealed class Releaser
     {
         private readonly Router router;
@@ -19,7 +19,7 @@ namespace Ticketing
             this.events = events;
         }
 
-        /// <summary>Whether a release or withdrawal goes on after its deadline.</summary>
+        /// <summary>Whether any release or withdrawal is still being retried in the background.</summary>
         internal bool HasUnwanted => !unwanted.IsEmpty;
 
         /// <summary>
@@ -34,20 +34,20 @@ namespace Ticketing
             return release;
         }
 
-        /// <summary>Releases a lock after a failure. This release replaces one that goes on in the background.</summary>
+        /// <summary>Starts a new release after a failed one, and stops the failed release's background retries.</summary>
         internal Task<ReleaseOutcome> ReleaseAgain(byte[][] keys, Grant grant, Action repeated)
         {
             unwanted.Stop(keys);
             return Release(keys, grant, repeated);
         }
 
-        /// <summary>Ends what goes on in the background, after the router has closed.</summary>
+        /// <summary>Stops all background retries. Call this after closing the router.</summary>
         internal void Close() => unwanted.StopAll();
 
         /// <summary>Releases a lock without reporting the outcome to a caller.</summary>
         internal void ReleaseInBackground(byte[][] keys, Grant grant) => IgnoreFailure(Release(keys, grant));
 
-        /// <summary>Withdraws an acquire once, over the session that carries it.</summary>
+        /// <summary>Withdraws an acquire over the session that sent it, without retrying.</summary>
         internal void Withdraw(Request acquire, Session session)
         {
             work.Begin();
@@ -55,7 +55,7 @@ namespace Ticketing
         }
 
         /// <summary>
-        /// Withdraws an acquire over other sessions after its own has ended. Returns whether that is confirmed.
+        /// Withdraws an acquire whose session has ended, using other sessions. Returns whether a server confirmed the withdrawal.
         /// Once <paramref name="abandoned"/> is cancelled, the withdrawal moves to the background within 5 s.
         /// </summary>
         internal async Task<bool> WithdrawLost(Request acquire, byte[] nonce, TimeSpan deadline, CancellationToken abandoned)

@@ -8,10 +8,12 @@ namespace Ticketing
     {
         Answered,
 
-        /// <summary>The server may have received it, but no answer will come.</summary>
+        /// <summary>The server may have received the request, but no answer will come.</summary>
         Lost,
 
-        /// <summary>The server did not receive it, because no byte was written to the socket, or has withdrawn it.</summary>
+        /// <summary>
+        /// The request is safe to retry: either it was never written to the socket, or the server has confirmed its withdrawal.
+        /// </summary>
         Unsent,
     }
 
@@ -40,24 +42,28 @@ namespace Ticketing
 
         internal bool IsAcquire => Kind == 'A' || Kind == 'S';
 
-        /// <summary>Whether it withdraws an acquire. Only newer servers confirm that.</summary>
+        /// <summary>Whether this request withdraws an acquire. Older servers don't support withdrawals.</summary>
         internal virtual bool IsWithdrawal => false;
 
-        /// <summary>Whether it withdraws itself.</summary>
+        /// <summary>Whether this request is a <see cref="Probe"/>, which is sent only to get an answer from the server.</summary>
         internal virtual bool IsProbe => false;
 
-        /// <summary>Whether it tells when the next acquire was first sent, or the client's name. Nobody waits for its answer.</summary>
+        /// <summary>
+        /// Whether this request only carries a queue position hint or the client's name, so that nobody waits for its answer.
+        /// </summary>
         internal virtual bool IsNote => false;
 
-        /// <summary>When it was sent. Set before the state changes, like the id.</summary>
+        /// <summary>
+        /// When the request was sent. Like <see cref="Id"/>, this is set before other threads can see the request as sent.
+        /// </summary>
         internal TimeSpan SentAt { get; private set; }
 
-        /// <summary>The <see cref="WallClock.Lead"/> when it was sent.</summary>
+        /// <summary>The <see cref="WallClock.Lead"/> when the request was sent.</summary>
         internal TimeSpan WallLead { get; private set; }
 
         internal ulong Id { get; private set; }
 
-        /// <summary>The server decided the answer after this time. <see cref="AnswerOrder"/> sets it.</summary>
+        /// <summary>A lower bound for when the server decided its answer, set by <see cref="AnswerOrder"/>.</summary>
         internal TimeSpan DecidedAfter { get; set; }
 
         /// <summary>The <see cref="WallClock.Lead"/> at <see cref="DecidedAfter"/>.</summary>
@@ -70,13 +76,15 @@ namespace Ticketing
         /// <summary>Encodes the request when it is sent. Returns the size of the frame.</summary>
         internal abstract int Frame(Span<byte> room, TimeSpan now);
 
-        /// <summary>Makes the note that is sent directly before this request, if it needs one.</summary>
+        /// <summary>
+        /// Creates the note (a queue position hint) to send just before this request, or returns <c>null</c> if none is needed.
+        /// </summary>
         internal virtual Request? MakeNote() => null;
 
-        /// <summary>What a reply means for this request and for the choice of the next session.</summary>
+        /// <summary>Lets a subclass translate a reply before the request and the router act on it.</summary>
         internal virtual Reply Interpret(Reply reply) => reply;
 
-        /// <summary>Its session has ended without sending it.</summary>
+        /// <summary>Called when the session has ended without sending this request.</summary>
         internal virtual void HandBack() => Finish(End.Unsent);
 
         /// <summary>Marks the request as sent. Returns false if it was cancelled.</summary>
@@ -102,7 +110,7 @@ namespace Ticketing
             }
         }
 
-        /// <summary>Called once. The reply is set only if the request was answered.</summary>
+        /// <summary>Called once when the request ends. The reply is set only if the request was answered.</summary>
         protected abstract void Ended(End end, Reply reply);
     }
 }

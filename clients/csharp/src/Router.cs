@@ -7,12 +7,12 @@ using System.Threading.Tasks;
 namespace Ticketing
 {
     /// <summary>
-    /// Selects the session for requests: the known leader's, otherwise the same one for as long as it serves. So requests
-    /// arrive in the order in which they were made.
+    /// Selects the session for requests. It prefers the leader's, and otherwise sticks to one session for as long as that works,
+    /// so that requests arrive in the order in which they were made.
     /// </summary>
     internal sealed class Router
     {
-        /// <summary>Connections to a single server. If one breaks, the other still serves.</summary>
+        /// <summary>How many connections to open to a single server, so that a spare is ready if one breaks.</summary>
         private const int SingleConnectionCount = 2;
 
         private readonly Connection[] connections;
@@ -21,13 +21,18 @@ namespace Ticketing
         private readonly Slots slots;
         private byte leader = Reply.NoSlot;
 
-        /// <summary>The slot in the last <c>M</c> or <c>L</c>. Unlike the leader, it is kept when its connection fails.</summary>
+        /// <summary>
+        /// The leader's slot according to the latest Moved or Leader reply. Unlike <see cref="leader"/>, it isn't cleared when
+        /// the leader's connection fails.
+        /// </summary>
         private volatile byte lastNamed = Reply.NoSlot;
 
-        /// <summary>Takes the requests; <c>null</c> if no connection is usable. Written under the lock.</summary>
+        /// <summary>The connection that requests are sent over, or <c>null</c> if none is usable. Written under the lock.</summary>
         private volatile Connection? current;
 
-        /// <summary>The leader's connection until it takes over with the next request. Written under the lock.</summary>
+        /// <summary>
+        /// The leader's connection, if it is due to replace <see cref="current"/> at the next request. Written under the lock.
+        /// </summary>
         private volatile Connection? successor;
 
         private volatile bool refused;
@@ -40,7 +45,8 @@ namespace Ticketing
             this.events = events;
             TokenHasColon = settings.Token.Contains((byte)':');
 
-            // No other connection takes acquires before a lost one has handed back those that it has not sent.
+            // To keep acquires in order, don't fall back to another connection until a lost one has handed back its unsent
+            // requests.
             Line = new Line(() => Take()?.Session);
             IEnumerable<Endpoint> endpoints = settings.Identity.SlotCount == 0
                 ? Enumerable.Repeat(settings.Endpoints[0], SingleConnectionCount)
@@ -62,14 +68,15 @@ namespace Ticketing
 
         internal bool AnyUsable => connections.Any(connection => connection.Session != null);
 
-        /// <summary>Whether no session will be usable again.</summary>
+        /// <summary>Whether the router has been closed, and so will not reconnect.</summary>
         internal bool IsClosed => closed;
 
-        /// <summary>Whether the token was refused in the last handshake that got a verdict.</summary>
+        /// <summary>Whether the server refused the client token in the most recent handshake that got a result.</summary>
         internal bool Refused => refused;
 
         /// <summary>
-        /// Says why no connection is usable: the last failure, and what an attempt that is under way waits for.
+        /// Builds the error that explains why no connection is usable, from the last failure and the connection attempts in
+        /// progress.
         /// </summary>
         internal NotConnectedException NotConnected()
         {
@@ -95,7 +102,10 @@ namespace Ticketing
             }
         }
 
-        /// <summary>Says why no server, or not the last named leader, can be reached. <c>null</c> if neither is the case.</summary>
+        /// <summary>
+        /// Returns an error if no server is reachable, or if the most recently announced leader isn't. Otherwise returns
+        /// <c>null</c>.
+        /// </summary>
         internal NotConnectedException? Obstacle()
         {
             if (!AnyUsable)
@@ -107,14 +117,16 @@ namespace Ticketing
             return slot != Reply.NoSlot && Unreachable(slot) is { } reason ? new NotConnectedException(reason) : null;
         }
 
-        /// <summary>Returns a usable session, if possible not one to avoid. <c>null</c> if none is usable.</summary>
+        /// <summary>
+        /// Returns a usable session, preferably one that isn't in <paramref name="avoided"/>, or <c>null</c> if none is usable.
+        /// </summary>
         internal Session? Choose(ICollection<Session> avoided)
         {
             Connection? first = Take();
             return first?.Session is { } session && !avoided.Contains(session) ? session : ChooseAnother(first, avoided);
         }
 
-        /// <summary>Takes the slot of a hello. Throws if a usable connection has it.</summary>
+        /// <summary>Records the slot from a server's hello. Throws if another usable connection already has that slot.</summary>
         internal void Greet(Connection connection, byte slot)
         {
             if (slot != Identity.SingleSlot)
@@ -144,7 +156,7 @@ namespace Ticketing
             events?.Connected(connection.Address);
         }
 
-        /// <summary>A session and its requests have ended, or an attempt to connect has failed.</summary>
+        /// <summary>Called after a session and its requests have ended, or an attempt to connect has failed.</summary>
         internal void Disconnected(Connection connection, Exception reason)
         {
             if (reason is ProofRefused)
@@ -161,7 +173,7 @@ namespace Ticketing
             events?.Disconnected(connection.Address, reason.Message);
         }
 
-        /// <summary>The server has answered <c>M</c>, <c>NoLeader</c> or <c>NotActive</c>.</summary>
+        /// <summary>Steers requests away from a server that has answered Moved, NoLeader or NotActive.</summary>
         internal void Leaderless(Connection connection, Reply reply)
         {
             if (current == connection)
@@ -180,7 +192,10 @@ namespace Ticketing
             });
         }
 
-        /// <summary>The server has sent <c>L</c>.</summary>
+        /// <summary>
+        /// Follows a leader announcement. If the server announced itself, starts liveness checks on the other sessions that owe
+        /// answers.
+        /// </summary>
         internal void Announced(Connection connection, byte slot, bool isItself)
         {
             lastNamed = slot;
@@ -192,8 +207,8 @@ namespace Ticketing
         }
 
         /// <summary>
-        /// The connection is about to be closed as silent. An idle one cannot show that it is dead too, and would get the
-        /// withdrawals next.
+        /// Called before a silent connection is closed, to close the others that have been silent for as long. An idle connection
+        /// may be dead without anyone noticing, and would otherwise be used for the withdrawals.
         /// </summary>
         internal void Silent(Connection connection, TimeSpan since) =>
             Others(connection).FindAll(other => !other.LacksWithdrawals).ForEach(other => other.AbortIfSilent(since));
@@ -222,7 +237,9 @@ namespace Ticketing
             return Task.WhenAll(connections.Select(connection => connection.Close()));
         }
 
-        /// <summary>The connection for a request, which may have just been lost.</summary>
+        /// <summary>
+        /// Returns the connection for the next request, after any pending switch to the leader. Its session may have just ended.
+        /// </summary>
         private Connection? Take()
         {
             if (successor != null)
@@ -238,7 +255,8 @@ namespace Ticketing
         }
 
         /// <summary>
-        /// Later requests follow this one away from a connection that has not answered, unless it is the leader's.
+        /// Chooses another session when the current one has ended or is to be avoided. If a retry is avoiding sessions, later
+        /// requests switch along with it, unless that would take them away from the leader.
         /// </summary>
         private Session? ChooseAnother(Connection? first, ICollection<Session> avoided)
         {
@@ -252,7 +270,10 @@ namespace Ticketing
             return other?.Session;
         }
 
-        /// <summary>The next usable connection in turn, if possible not one to avoid.</summary>
+        /// <summary>
+        /// Returns the next usable connection in round-robin order, preferably one whose session isn't in
+        /// <paramref name="avoided"/>.
+        /// </summary>
         private Connection? After(Connection? last, ICollection<Session> avoided)
         {
             int start = Array.IndexOf(connections, last) + 1;
@@ -297,7 +318,7 @@ namespace Ticketing
             }
         }
 
-        /// <summary>Runs something under the lock that may change the current connection.</summary>
+        /// <summary>Runs an action under the lock, and then wakes the line, because the current connection may have changed.</summary>
         private void Change(Action action)
         {
             lock (gate)
@@ -311,7 +332,7 @@ namespace Ticketing
         private List<Session> Others(Connection connection) =>
             connections.Where(other => other != connection).Select(other => other.Session).OfType<Session>().ToList();
 
-        /// <summary>Lets the tasks look again that wait for a usable session.</summary>
+        /// <summary>Wakes the tasks that are waiting in <see cref="UntilUsable"/>.</summary>
         private void Signal() => Interlocked.Exchange(ref change, NewChange()).TrySetResult(true);
 
         private static TaskCompletionSource<bool> NewChange() =>

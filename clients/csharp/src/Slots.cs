@@ -5,14 +5,15 @@ using System.Linq;
 
 namespace Ticketing
 {
-    /// <summary>
-    /// Which connection leads to which slot of a cluster. The hellos tell it. Guarded by the router's lock.
-    /// </summary>
+    /// <summary>Maps a cluster's slots to connections, based on the servers' hellos. Guarded by the router's lock.</summary>
     internal sealed class Slots
     {
         private readonly Connection[] connections;
 
-        /// <summary>The connection that had each slot last. Before its first hello, each has its position.</summary>
+        /// <summary>
+        /// For each slot, the connection that last reported it. Until hellos arrive, the addresses are assumed to be in slot
+        /// order.
+        /// </summary>
         private readonly Connection?[] holders;
 
         private readonly HashSet<Connection> greeted = new HashSet<Connection>();
@@ -24,7 +25,7 @@ namespace Ticketing
             holders = connections.ToArray();
         }
 
-        /// <summary>Takes the slot in a hello, and refuses one that a usable connection has.</summary>
+        /// <summary>Records the slot from a server's hello. Throws if another usable connection already has that slot.</summary>
         internal void Greet(Connection connection, byte slot)
         {
             greeted.Add(connection);
@@ -45,7 +46,8 @@ namespace Ticketing
         }
 
         /// <summary>
-        /// Reserves the slot for a connection that is about to be usable. Two handshakes may have run side by side.
+        /// Reserves the slot for a connection that has finished its handshake. It checks for duplicates again, because a
+        /// concurrent handshake may have claimed the slot.
         /// </summary>
         internal void Admit(Connection connection, byte slot)
         {

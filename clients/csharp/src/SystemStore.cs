@@ -6,15 +6,15 @@ using System.Threading.Tasks;
 namespace Ticketing
 {
     /// <summary>
-    /// The system's certificate authorities. On Linux, every TLS handshake needs them in .NET's cache, whatever it trusts. If
-    /// the cache is empty or old, each concurrent handshake fills it again, one after the other and within its time limit.
+    /// Preloads the system's CA certificates. On Linux, every TLS handshake needs them in .NET's cache, even with a CA file. If
+    /// the cache is empty or stale, concurrent handshakes each refill it in turn, which can make them time out.
     /// </summary>
     internal static class SystemStore
     {
         private static readonly object Gate = new object();
         private static Task loading = Task.CompletedTask;
 
-        /// <summary>Returns when the cache is filled, once for all who ask meanwhile. Throws if the token is cancelled.</summary>
+        /// <summary>Blocks until the cache is filled. Concurrent callers share one load. Throws if the token is cancelled.</summary>
         internal static void Load(CancellationToken early)
         {
             if (!RuntimeInformation.IsOSPlatform(OSPlatform.Linux))
@@ -28,7 +28,7 @@ namespace Ticketing
                 if (loading.IsCompleted)
                 {
                     loading = OwnThread.Run("roots", Read);
-                    // The handshake reports a store that cannot be read, if that matters.
+                    // If the store is unreadable and the handshake needs it, the handshake will report the error.
                     Releaser.IgnoreFailure(loading);
                 }
 

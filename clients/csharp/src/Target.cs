@@ -11,13 +11,13 @@ namespace Ticketing
         Ca,
         Insecure,
 
-        /// <summary><see cref="System"/>, unless another source names a CA file.</summary>
+        /// <summary>Verifies the server against the system's CAs, unless another source of settings names a CA file.</summary>
         Verified,
     }
 
     /// <summary>
-    /// What one source, such as a URL, says about the servers and the way to them. What it leaves open is <c>null</c>. It is
-    /// not changed after its source has filled it.
+    /// The connection settings from one source, such as a URL or the environment. Settings that the source doesn't specify are
+    /// <c>null</c>. A target isn't modified once it has been filled in.
     /// </summary>
     internal sealed class Target
     {
@@ -33,15 +33,15 @@ namespace Ticketing
             ServerName,
         }
 
-        /// <summary>With their ports.</summary>
+        /// <summary>The servers' addresses, each including its port.</summary>
         internal string[]? Addresses { get; set; }
 
         internal string[] AddressesOrDefault => Addresses ?? new[] { $"127.0.0.1:{Limits.PortDefault}" };
 
-        /// <summary>In lower case.</summary>
+        /// <summary>The cluster's fingerprint, in lower case.</summary>
         internal string? Fingerprint { get; set; }
 
-        /// <summary>As it was given, perhaps with a line end.</summary>
+        /// <summary>The client token as it was given, possibly with a trailing newline.</summary>
         internal byte[]? Token { get; set; }
 
         internal string? TokenFile { get; set; }
@@ -52,7 +52,10 @@ namespace Ticketing
 
         internal string? ServerName { get; set; }
 
-        /// <summary>Returns both together. Throws the conflict if the other contradicts this one.</summary>
+        /// <summary>
+        /// Merges two targets into a new one. If they disagree on a setting, throws the exception that
+        /// <paramref name="conflict"/> returns.
+        /// </summary>
         internal Target And(Target other, Func<Part, Exception> conflict)
         {
             void Require(bool agrees, Part part)
@@ -87,7 +90,7 @@ namespace Ticketing
             };
         }
 
-        /// <summary>Checks what only all sources together can tell, and returns this target.</summary>
+        /// <summary>Validates the rules that can only be checked after all sources are merged, and returns this target.</summary>
         internal Target Checked()
         {
             if (ServerName != null && (Tls ?? TlsMode.Off) == TlsMode.Off)

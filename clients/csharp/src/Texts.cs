@@ -4,20 +4,20 @@ using System.Text.RegularExpressions;
 
 namespace Ticketing
 {
-    /// <summary>Removes what editors, shells, env files and pasting leave around a value.</summary>
+    /// <summary>Strips the quotes and invisible characters that editors, shells, env files and pasting leave around a value.</summary>
     internal static class Texts
     {
-        /// <summary>Throws for what is not UTF-8.</summary>
+        /// <summary>A UTF-8 encoding that throws on invalid input.</summary>
         internal static readonly Encoding Strict = new UTF8Encoding(false, true);
 
-        /// <summary>White space, controls and characters without a shape.</summary>
+        /// <summary>Matches one "blank": white space, a control character or an invisible character.</summary>
         private const string Blank =
             @"(?:[\x01-\x20\x7F-\xA0\xAD\u034F\u061C\u115F\u1160\u1680\u180E\u2000-\u200F\u2028-\u202F\u205F-\u206F"
             + @"\u3000\u3164\uFEFF\uFFA0\uFFF9-\uFFFB]|\uDB40[\uDC00-\uDC7F])";
 
         private static readonly string[] QuotePairs = { "\"\"", "''", "\u201C\u201D", "\u2018\u2019" };
 
-        /// <summary>Without one pair of quotes, and without the blanks on both sides of them.</summary>
+        /// <summary>Removes one pair of surrounding quotes, and trims blanks both outside and inside them.</summary>
         internal static string Cleaned(string text)
         {
             string trimmed = WithoutOuterBlanks(text);
@@ -29,7 +29,10 @@ namespace Ticketing
 
         internal static bool HasBlank(string text) => Regex.IsMatch(text, Blank);
 
-        /// <summary>An end for a message that names the first blank or curly quote. Empty if there is none.</summary>
+        /// <summary>
+        /// Returns a suffix for an error message that names the text's first blank or curly quote, or an empty string if it has
+        /// none.
+        /// </summary>
         internal static string StrayHint(string text)
         {
             Match stray = Regex.Match(text, Blank + @"|[\u2018-\u201F]");

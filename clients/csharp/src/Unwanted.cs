@@ -4,12 +4,14 @@ using System.Threading.Tasks;
 namespace Ticketing
 {
     /// <summary>
-    /// The releases and withdrawals that go on after their deadline, because a server that comes back may still hold their
-    /// locks. No caller waits for them.
+    /// Keeps retrying releases and withdrawals after their deadline, because a server that comes back may still hold their locks.
+    /// No caller waits for these retries.
     /// </summary>
     internal sealed class Unwanted
     {
-        /// <summary>By their arrays of keys: each lock and each withdrawal has one of its own.</summary>
+        /// <summary>
+        /// The running retries, indexed by the identity of their key array. Each lock and each withdrawal has its own array.
+        /// </summary>
         private readonly Dictionary<byte[][], Release> releases = new Dictionary<byte[][], Release>();
 
         internal bool IsEmpty
@@ -23,7 +25,9 @@ namespace Ticketing
             }
         }
 
-        /// <summary>Lets a release go on if there is room, and disposes it.</summary>
+        /// <summary>
+        /// Retries a release in the background, unless too many are being retried already. Disposes the release in either case.
+        /// </summary>
         internal async Task Continue(byte[][] keys, Release release)
         {
             using (release)
@@ -47,7 +51,7 @@ namespace Ticketing
             }
         }
 
-        /// <summary>Stops the release of a lock that the program releases again.</summary>
+        /// <summary>Stops the background retries for a lock, because the program is starting a new release.</summary>
         internal void Stop(byte[][] keys)
         {
             lock (releases)

@@ -9,7 +9,7 @@ using System.Text.RegularExpressions;
 
 namespace Ticketing
 {
-    /// <summary>Parses a URL and its parts. No error quotes them, because a token may stand in the wrong place.</summary>
+    /// <summary>Parses a URL and its parts. Errors don't quote the input, because any part of it could be a misplaced token.</summary>
     internal sealed class Url
     {
         private const string Form = @"\A(?is)ticketing(?<tls>s?)://(?<authority>[^/?]*)(?<path>[^?]*)\??(?<query>.*)\z";
@@ -18,13 +18,13 @@ namespace Ticketing
 
         private readonly string source;
 
-        /// <param name="source">How errors name the text.</param>
+        /// <param name="source">What to call the input in error messages, such as <c>TICKETING_URL</c>.</param>
         internal Url(string source)
         {
             this.source = source;
         }
 
-        /// <summary>Refuses a URL or a variable that is not worth parsing.</summary>
+        /// <summary>Throws if a URL or environment variable is too long to be valid.</summary>
         internal void CheckSize(string text) => Require(
             text.Length <= Limits.SettingSizeBytesMax,
             $"it is longer than {Limits.SettingSizeBytesMax} bytes; check where its value comes from");
@@ -159,7 +159,7 @@ namespace Ticketing
             Require(!Regex.IsMatch(text, "%(?![0-9a-fA-F]{2})"), $"{part} has a % without two hexadecimal digits; write % as %25");
             try
             {
-                // The decoder is that of forms, where a + is a space.
+                // Escape + first, because WebUtility would decode it as a space.
                 byte[] escaped = Texts.Strict.GetBytes(text.Replace("+", "%2B"));
                 string result = Texts.Strict.GetString(WebUtility.UrlDecodeToBytes(escaped, 0, escaped.Length));
                 if (!result.Contains('\0'))
@@ -169,7 +169,7 @@ namespace Ticketing
             }
             catch (Exception malformed) when (malformed is EncoderFallbackException || malformed is DecoderFallbackException)
             {
-                // It gets the same error as a zero.
+                // Invalid UTF-8 falls through to the error below.
             }
 
             throw Fault($"{part} must be UTF-8 without a zero; check its escapes");

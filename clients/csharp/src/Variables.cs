@@ -3,7 +3,7 @@ using static Ticketing.Target;
 
 namespace Ticketing
 {
-    /// <summary>Reads <c>TICKETING_URL</c> and the other variables of the command line.</summary>
+    /// <summary>Reads <c>TICKETING_URL</c> and the other environment variables that configure a connection.</summary>
     internal sealed class Variables
     {
         private const string UrlName = "TICKETING_URL";
@@ -67,12 +67,15 @@ namespace Ticketing
         private static Exception Both(string one, string other, string fault) =>
             new InvalidInputException($"{one} and {other} {fault}; remove one");
 
-        /// <summary>Reads a variable that is neither a token nor a path.</summary>
+        /// <summary>
+        /// Reads a variable and strips surrounding quotes and blanks. Not for tokens or paths, in which those characters may
+        /// matter.
+        /// </summary>
         private T? Setting<T>(Part part, Func<Url, string, T> parse)
             where T : class =>
             Value(Name(part), (parser, text) => parse(parser, Filled(parser, Texts.Cleaned(text))));
 
-        /// <summary>Returns <c>null</c> if the variable is not set.</summary>
+        /// <summary>Reads and parses a variable, or returns <c>null</c> if it isn't set.</summary>
         private T? Value<T>(string name, Func<Url, string, T> parse)
             where T : class
         {

@@ -3,8 +3,8 @@ using System;
 namespace Ticketing
 {
     /// <summary>
-    /// A broker's warning about long waits that no server takes. Without it, a program with a wrong address would look like
-    /// a healthy standby. Thread-safe.
+    /// Warns when a long wait cannot get into any server's queue. Without this warning, a program with a wrong address would look
+    /// like a healthy standby. Thread-safe.
     /// </summary>
     internal sealed class WaitWarning
     {
@@ -20,9 +20,11 @@ namespace Ticketing
         {
         }
 
-        /// <param name="delay">How long no server must have taken a call.</param>
+        /// <param name="delay">How long a call must have been out of the servers' queues before a warning.</param>
         /// <param name="pause">The least time between two warnings.</param>
-        /// <param name="write">May block or throw, so it gets a thread of its own. Warnings are dropped while it runs.</param>
+        /// <param name="write">
+        /// Writes a warning. It may block or throw, so it runs on its own thread, and further warnings are dropped meanwhile.
+        /// </param>
         internal WaitWarning(TimeSpan delay, TimeSpan pause, Action<string> write)
         {
             this.delay = delay;
@@ -30,7 +32,10 @@ namespace Ticketing
             this.write = write;
         }
 
-        /// <summary>Warns of a call that no server has taken for this time, unless it is too early for that.</summary>
+        /// <summary>
+        /// Warns that a call hasn't been queued for the given time, unless that time is still short or the last warning was too
+        /// recent.
+        /// </summary>
         internal void Consider(byte[] key, TimeSpan untaken, Func<TicketingException> cause)
         {
             if (untaken < delay || !TakeTurn())
@@ -75,7 +80,7 @@ namespace Ticketing
             }
             catch (Exception)
             {
-                // It would end the program.
+                // An unhandled exception on this thread would crash the process.
             }
 
             isWriting = false;

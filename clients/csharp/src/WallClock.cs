@@ -3,8 +3,8 @@ using System;
 namespace Ticketing
 {
     /// <summary>
-    /// Shows that the machine was suspended: <see cref="Clock"/> may stand still meanwhile, and this clock does not. The two
-    /// are read in such an order that a delay between the readings never looks like a suspension.
+    /// Detects that the machine was suspended: the monotonic <see cref="Clock"/> may stop during a suspension, but the wall clock
+    /// keeps running. The two are read in an order that keeps a delay between the readings from looking like a suspension.
     /// </summary>
     internal sealed class WallClock
     {
@@ -17,10 +17,16 @@ namespace Ticketing
             this.read = read;
         }
 
-        /// <summary>How far this clock is ahead of a time that <see cref="Clock.Now"/> has just returned.</summary>
+        /// <summary>
+        /// Returns the wall clock's offset from the monotonic clock. <paramref name="now"/> must be a fresh reading of
+        /// <see cref="Clock.Now"/>.
+        /// </summary>
         internal TimeSpan Lead(TimeSpan now) => read() - now;
 
-        /// <summary>The time that <see cref="Clock"/> has missed since this clock had that <see cref="Lead"/>.</summary>
+        /// <summary>
+        /// Returns how much time the monotonic clock has missed since the given <see cref="Lead"/> was measured, ignoring small
+        /// differences.
+        /// </summary>
         internal TimeSpan MissedSince(TimeSpan lead)
         {
             TimeSpan missed = read() - Clock.Now - lead;

@@ -2,7 +2,7 @@ using System;
 
 namespace Ticketing
 {
-    /// <summary>Withdraws an acquire once, over the session that carries it.</summary>
+    /// <summary>Withdraws an acquire over the session that sent it, without retrying.</summary>
     internal sealed class Withdrawal : Request
     {
         private readonly Request acquire;
@@ -23,7 +23,8 @@ namespace Ticketing
     }
 
     /// <summary>
-    /// Withdraws itself, which changes nothing. The answer proves that later grants were decided after it was sent.
+    /// A request that is sent only to get an answer: it withdraws its own id, which changes nothing. Grants that arrive after the
+    /// answer must have been decided after the probe was sent.
     /// </summary>
     internal sealed class Probe : Request
     {
@@ -40,7 +41,7 @@ namespace Ticketing
 
         internal bool IsAnswered { get; private set; }
 
-        /// <summary>Whether the server does not know withdrawals.</summary>
+        /// <summary>Whether the answer showed that the server doesn't support withdrawals, and therefore probes.</summary>
         internal bool IsRefused { get; private set; }
 
         internal override int Frame(Span<byte> room, TimeSpan now) => Protocol.Release(room, Id, Id, Keys);

@@ -10,15 +10,17 @@ using System.Threading.Tasks;
 namespace Ticketing.Testing
 {
     /// <summary>
-    /// A running <c>ticketing-server dev</c>. Its output is always read, so that it never blocks. That takes threads of its
-    /// own, because constructors of tests may block all those of the pool.
+    /// A running <c>ticketing-server dev</c> process. Its output is read continuously, so that it doesn't block on a full pipe.
+    /// The readers have dedicated threads, because test constructors may block the whole thread pool.
     /// </summary>
     internal sealed class ServerProcess
     {
         private const string Prefix = "TICKETING_URL=";
         private const int StopTimeMillisecondsMax = 5000;
 
-        /// <summary>A child of the program may keep its standard error open.</summary>
+        /// <summary>
+        /// How long to wait for the rest of standard error after the server exits. A child process may keep that pipe open.
+        /// </summary>
         private const int LastOutputTimeMillisecondsMax = 1000;
 
         private const int LogSizeCharsMax = 16_384;
@@ -28,7 +30,7 @@ namespace Ticketing.Testing
         private readonly Process process;
         private readonly TaskCompletionSource<string?> firstLine = new TaskCompletionSource<string?>();
 
-        /// <summary>The end of the standard error.</summary>
+        /// <summary>The most recent part of the server's standard error.</summary>
         private readonly StringBuilder log = new StringBuilder();
 
         private readonly Thread logReader;
@@ -60,7 +62,9 @@ namespace Ticketing.Testing
             logReader = InBackground(process.StandardError, ReadLog);
         }
 
-        /// <summary>Returns the URL. If none comes, it stops the program and throws.</summary>
+        /// <summary>
+        /// Waits for the server to print its URL, and returns it. If no URL arrives in time, stops the server and throws.
+        /// </summary>
         internal string AwaitUrl(TimeSpan timeout)
         {
             bool isInTime = firstLine.Task.Wait(timeout);
@@ -78,7 +82,7 @@ namespace Ticketing.Testing
             }
         }
 
-        /// <summary>Returns when the program has ended. To be called once.</summary>
+        /// <summary>Stops the server and waits for it to exit. Call this only once.</summary>
         internal void Stop()
         {
             using (process)
@@ -113,7 +117,7 @@ namespace Ticketing.Testing
                 }
                 catch (IOException)
                 {
-                    // On a thread of its own, it would end all tests.
+                    // An unhandled exception on this thread would crash the whole test run.
                 }
             });
             thread.IsBackground = true;

@@ -5,8 +5,9 @@ using System.Threading.Tasks;
 namespace Ticketing.Testing
 {
     /// <summary>
-    /// A real server or cluster for a test, on free loopback ports: <c>ticketing-server dev</c>. It works with any test
-    /// framework, also as a class fixture of xUnit, and ends with this process at the latest. Thread-safe.
+    /// Runs a real server or cluster for your tests, by starting <c>ticketing-server dev</c> on free loopback ports. It works
+    /// with any test framework, including as an xUnit class fixture. The server stops when you dispose it or this process exits.
+    /// Thread-safe.
     /// </summary>
     public sealed class TicketingServer : IDisposable, IAsyncDisposable
     {
@@ -16,7 +17,9 @@ namespace Ticketing.Testing
         private readonly List<Broker> brokers = new List<Broker>();
         private bool isDisposed;
 
-        /// <summary>Starts a single server from the <c>PATH</c>, and waits until it grants locks.</summary>
+        /// <summary>
+        /// Starts a single server using the <c>ticketing-server</c> on the <c>PATH</c>, and waits until it grants locks.
+        /// </summary>
         /// <exception cref="InvalidOperationException">The program is missing, fails or is not ready within 30 s.</exception>
         public TicketingServer()
             : this(new TicketingServerOptions())
@@ -30,7 +33,10 @@ namespace Ticketing.Testing
             Url = process.AwaitUrl(StartTimeMax);
         }
 
-        /// <summary>The URL, for <see cref="Broker.FromUrl"/> or as <c>TICKETING_URL</c>. It may have a token.</summary>
+        /// <summary>
+        /// The server's URL, to pass to <see cref="Broker.FromUrl"/> or set as <c>TICKETING_URL</c>. It may contain a client
+        /// token.
+        /// </summary>
         public string Url { get; }
 
         /// <summary>Starts a server or a cluster, and waits until it grants locks.</summary>
@@ -40,7 +46,7 @@ namespace Ticketing.Testing
         public static TicketingServer Start(TicketingServerOptions options) =>
             new TicketingServer(options ?? throw new ArgumentNullException(nameof(options)));
 
-        /// <summary>Creates a broker that is closed with the server.</summary>
+        /// <summary>Creates a broker for this server. Disposing the server closes the broker too.</summary>
         /// <param name="configure">Sets further options.</param>
         /// <returns>A new broker.</returns>
         public Broker Connect(Action<BrokerOptions>? configure = null)
@@ -55,7 +61,10 @@ namespace Ticketing.Testing
             }
         }
 
-        /// <summary>Closes the brokers, stops the server and waits for its end. Idempotent.</summary>
+        /// <summary>
+        /// Closes the brokers from <see cref="Connect"/>, stops the server and waits for it to exit. It is safe to call this more
+        /// than once.
+        /// </summary>
         public void Dispose()
         {
             lock (brokers)
