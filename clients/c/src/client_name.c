@@ -74,7 +74,7 @@ ticketing_status ticketing_options_set_client_name(ticketing_options *options, c
 
 static const char *program_path(void) {
 #if defined(__linux__)
-    /* Not argv[0]: programs overwrite it with a title, which may contain their arguments. */
+    /* Avoid argv[0], because programs overwrite it with a title that may contain their arguments. */
     return (const char *)getauxval(AT_EXECFN); /* NOLINT(performance-no-int-to-ptr): the number is an address. */
 #elif defined(__APPLE__) || defined(__FreeBSD__) || defined(__NetBSD__) || defined(__OpenBSD__)
     return getprogname();
@@ -84,8 +84,8 @@ static const char *program_path(void) {
 }
 
 /*
- * Copies the whole characters that fit into `size_max` bytes, terminates them, and returns their size. A byte that is
- * not UTF-8 becomes a question mark, because the server would ignore the whole name.
+ * Copies as many whole characters as fit into `size_max` bytes, adds a terminating zero, and returns the length.
+ * Invalid UTF-8 bytes become question marks, because the server would otherwise ignore the whole name.
  */
 static size_t write_part(char *target, size_t size_max, const char *part) {
     const char *text = part == NULL || part[0] == 0 ? "-" : part;

@@ -4,9 +4,9 @@
 
 #include "options.h"
 
-/* If the program has set no name, gives the options that of TICKETING_CLIENT_NAME, or else the default. */
+/* Unless the program has set a client name, sets it from TICKETING_CLIENT_NAME, or else to the default. */
 ticketing_status client_name_resolve(ticketing_options *options);
-/* Writes host/pid/program, with the last part of the program's path. A text that is unknown is NULL or empty. */
+/* Writes host/pid/program, where program is the file name in `path`. A NULL or empty host or path becomes "-". */
 void client_name_default(char name[CLIENT_NAME_SIZE_BYTES_MAX + 1], const char *host, long process_id,
                          const char *path);
 

@@ -15,7 +15,7 @@
 #define TCP_KEEPIDLE TCP_KEEPALIVE
 #endif
 
-/* The connection works without these options too. */
+/* Sets the socket options. Failures are ignored, because the connection works without these options. */
 static void set_options(int fd) {
     static const int OPTIONS[][3] = {
         {IPPROTO_TCP, TCP_NODELAY, 1},

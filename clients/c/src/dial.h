@@ -1,5 +1,4 @@
-/* Opens a TCP connection to a host. Its addresses are tried side by side, so that a dead one delays the others little.
- */
+/* Opens a TCP connection to a host. Attempts on its addresses overlap, so a dead address causes little delay. */
 #ifndef TICKETING_DIAL_H
 #define TICKETING_DIAL_H
 
@@ -23,21 +22,21 @@ typedef struct dial {
     size_t tried_count;
     /* When the next address is tried. */
     int64_t next_at;
-    /* Those under way, the oldest first. */
+    /* The connection attempts in progress, oldest first. */
     dial_attempt attempts[ADDRESS_COUNT_MAX];
     size_t attempt_count;
     /* Why the last attempt failed. A static string. */
     const char *reason;
 } dial;
 
-/* Takes ownership of the addresses. */
+/* Prepares to connect to the addresses, and takes ownership of them. */
 void dial_begin(dial *dial, struct addrinfo *addresses);
 /* Returns the first socket that has connected, which the caller then owns, or DIAL_PENDING or DIAL_FAILED. */
 int dial_advance(dial *dial, int64_t now);
-/* While it is pending, advance it when this socket is writable, and at this time. */
+/* After DIAL_PENDING, call dial_advance again when dial_socket is writable or the time from dial_due has come. */
 int dial_socket(const dial *dial);
 int64_t dial_due(const dial *dial, int64_t now);
-/* Closes all attempts. */
+/* Closes the sockets of the remaining attempts, and frees the addresses. */
 void dial_end(dial *dial);
 
 #endif

@@ -1,4 +1,4 @@
-/* Reads the variables that the command line reads, and makes brokers in one call. */
+/* Reads connection settings from environment variables, and creates brokers from the environment or a URL. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -22,7 +22,7 @@ static const setting_names VARIABLES = {
     .server_name = "TICKETING_TLS_SERVER_NAME",
 };
 
-/* Gives the options the value of a variable. It may change the text. */
+/* Applies an environment variable's value to the options. It may modify `value` in place. */
 typedef ticketing_status (*variable_reader)(ticketing_options *options, char *value);
 
 static ticketing_status read_addresses(ticketing_options *options, char *value) {
@@ -103,7 +103,7 @@ static ticketing_status read_variables(ticketing_options *options) {
     const struct {
         const char *name;
         variable_reader read;
-        /* A variable that excludes this one. */
+        /* A variable that must not be set together with this one, or NULL. */
         const char *rival;
     } variables[] = {
         {VARIABLES.addresses, read_addresses, NULL},         {VARIABLES.fingerprint, read_fingerprint, NULL},
@@ -141,7 +141,7 @@ ticketing_status ticketing_options_read_env(ticketing_options *options) {
     return options->endpoint_count == 0 ? ticketing_options_add_address(options, ADDRESS_DEFAULT) : TICKETING_OK;
 }
 
-/* Makes the broker if the options were read. Frees them. */
+/* Creates the broker if `status` is OK, copies any error message to `error`, and frees the options. */
 static ticketing_status finish(ticketing_options *options, ticketing_status status, ticketing_broker **broker,
                                char *error, size_t size) {
     if (status == TICKETING_OK) {

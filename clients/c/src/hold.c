@@ -8,7 +8,7 @@
 /* Each renewal has its own attempts, so that a late answer to one is never taken for the answer to the next. */
 typedef struct renewal {
     release release;
-    /* NULL after the hold has stopped. */
+    /* The hold being renewed, or NULL once it has stopped. */
     hold *hold;
 } renewal;
 
@@ -31,7 +31,10 @@ void hold_stop_all(ticketing_broker *broker) {
     }
 }
 
-/* Counts the lease from the beginning of the confirmed renewal, and plans the next unless the bound is reached. */
+/*
+ * Restarts the ticket's lease from when the confirmed renewal began. Schedules the next renewal, unless this lease
+ * already reaches the hold's limit.
+ */
 static void extend(hold *hold) {
     int64_t elapsed = hold->began.at - hold->first.at;
     int64_t missed = hold->began.wall - hold->first.wall - elapsed;
@@ -60,7 +63,7 @@ static ticketing_status acquire_status(ticketing_status renewal_status) {
     }
 }
 
-/* No work has begun, so it does not matter whether the lease of the grant had passed. */
+/* Handles the first renewal's result. No work has started yet, so it is harmless if the original lease ran out. */
 static void first_ended(hold *hold, ticketing_status status) {
     hold_confirmed confirmed = hold->confirmed;
     hold->confirmed = NULL;
@@ -98,13 +101,13 @@ static void renewal_ended(release *release, ticketing_status status) {
     }
 }
 
-/* It is read before each attempt, because a suspension moves the end of the lease. */
+/* Returns a renewal's deadline. It is recomputed for each attempt, because a suspension moves the lease's end. */
 static int64_t deadline_of(const release *release) {
     const hold *hold = ((const renewal *)release)->hold;
     return hold->confirmed != NULL ? hold->first.at + RELEASE_WINDOW : ticket_valid_before(hold->ticket);
 }
 
-/* Returns 0 if out of memory. */
+/* Starts renewing the lease. Returns 0 if out of memory. */
 static int start_renewal(hold *hold, moment now) {
     const release *grant = &hold->ticket->release;
     renewal *next = malloc(sizeof *next);

@@ -1,30 +1,30 @@
 /*
- * A long hold: renews the lease of a ticket until the program gives the lock back, the hold is lost, or it reaches
- * its bound. The caller of all functions holds the lock.
+ * A long hold renews a ticket's lease until the program releases the lock, the hold is lost, or it reaches its time
+ * limit. Call these functions with the broker's mutex held.
  */
 #ifndef TICKETING_HOLD_H
 #define TICKETING_HOLD_H
 
 #include "release.h"
 
-/* Gets the outcome of the first renewal: OK, or the status of the acquire. */
+/* Called when the first renewal ends, with TICKETING_OK or the error that the acquire should report. */
 typedef void (*hold_confirmed)(void *context, ticketing_status status);
 
-/* Part of the memory of its ticket, which stops it before it is freed. */
+/* A hold is allocated together with its ticket, and must be stopped before the ticket is freed. */
 typedef struct hold {
-    /* Member of the broker's list from the first renewal until the hold stops. The first field. */
+    /* Links a running hold into the broker's list. Must be the first field, because links are cast to holds. */
     list_link link;
     ticketing_ticket *ticket;
     int64_t lease;
     int64_t length_max;
-    /* When the first renewal began, and the most that the monotonic clock was seen to have missed since then. */
+    /* When the first renewal began, and how much time the monotonic clock has missed in suspensions since then. */
     moment first;
     int64_t missed;
-    /* The renewal that is running and when it began, or NULL while the timer waits for the next. */
+    /* The renewal in progress (NULL between renewals), and when the latest renewal began. */
     release *renewal;
     moment began;
     timer timer;
-    /* NULL after the first renewal. */
+    /* The callback for the first renewal's result. NULL once it has been called. */
     hold_confirmed confirmed;
     void *context;
 } hold;
@@ -32,7 +32,7 @@ typedef struct hold {
 void hold_init(hold *hold, ticketing_ticket *ticket, int64_t length_max);
 /* Sends the first renewal of a lock that was just granted. Calls back once, unless the hold is stopped before. */
 void hold_begin(hold *hold, hold_confirmed confirmed, void *context);
-/* Sends no more renewals and ignores their answers. The lease runs on. Idempotent. */
+/* Stops renewing, and ignores outstanding answers. The current lease stays valid until it ends. Idempotent. */
 void hold_stop(hold *hold);
 void hold_stop_all(ticketing_broker *broker);
 

@@ -19,7 +19,10 @@ void latch_destroy(latch *latch) { (void)latch; }
 
 void latch_open(latch *latch) {
     if (__atomic_exchange_n(&latch->state, LATCH_OPEN, __ATOMIC_RELEASE) == LATCH_AWAITED) {
-        /* The latch may be gone. The kernel does not read it, and every user of a futex expects stray wake-ups. */
+        /*
+         * The waiter may have freed the latch already. That is safe, because the kernel doesn't read the address, and
+         * every user of a futex expects spurious wake-ups.
+         */
         syscall(SYS_futex, &latch->state, FUTEX_WAKE_PRIVATE, 1, NULL, NULL, 0);
     }
 }

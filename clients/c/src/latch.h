@@ -1,8 +1,8 @@
 /*
- * One thread waits until another opens the latch. It may destroy the latch as soon as it has seen it open.
+ * A latch lets one thread wait until another opens it. The waiter may destroy the latch as soon as it sees it open.
  *
- * A condition variable needs twice the system calls of a futex, and its waiter often wakes only to wait for the mutex.
- * So Linux uses a futex, unless its system call may have another timespec than the C library.
+ * 64-bit Linux uses a futex, because a condition variable needs twice the system calls, and its waiter often wakes only
+ * to wait for the mutex. 32-bit Linux doesn't, because the kernel's timespec may differ from the C library's.
  */
 #ifndef TICKETING_LATCH_H
 #define TICKETING_LATCH_H
@@ -24,7 +24,7 @@ typedef struct latch {
 
 void latch_init(latch *latch);
 void latch_destroy(latch *latch);
-/* What the thread has written before is visible to the one that sees the latch open. */
+/* Opens the latch. The caller's earlier writes are visible to any thread that sees the latch open. */
 void latch_open(latch *latch);
 int latch_is_open(latch *latch);
 /* Waits at most until this time on the monotonic clock. Returns whether the latch is open. */

@@ -1,4 +1,4 @@
-/* A ring of members that contain their links. */
+/* An intrusive, circular, doubly linked list. */
 #ifndef TICKETING_LIST_H
 #define TICKETING_LIST_H
 
@@ -7,10 +7,10 @@ typedef struct list_link {
     struct list_link *next;
 } list_link;
 
-/* Makes an empty list, or a link that is in none. */
+/* Initializes an empty list, or a link that isn't in any list. */
 void list_init(list_link *link);
 void list_append(list_link *list, list_link *link);
-/* No effect if the link is in no list. */
+/* Removes the link from its list. Does nothing if it isn't in one. */
 void list_remove(list_link *link);
 
 #endif

@@ -34,7 +34,7 @@ static int has_same_addresses(const ticketing_options *url, const ticketing_opti
     return url->endpoint_count == beside->endpoint_count;
 }
 
-/* Whether both are given, and not the same. */
+/* Whether both strings are non-NULL and differ. */
 static int differ(const char *ours, const char *theirs) {
     return ours != NULL && theirs != NULL && strcmp(ours, theirs) != 0;
 }
@@ -80,7 +80,7 @@ ticketing_status merge_check(ticketing_options *options, const setting_names *na
                         names->url, name);
 }
 
-/* Returns a view of both. It owns nothing. */
+/* Merges the URL's settings with the other options. The result borrows their pointers, so don't free it. */
 static ticketing_options completed(const ticketing_options *url, const ticketing_options *beside) {
     ticketing_options both = *beside;
     memcpy(both.endpoints, url->endpoints, sizeof both.endpoints);

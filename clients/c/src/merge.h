@@ -1,10 +1,10 @@
-/* The rules for settings beside a URL. */
+/* Merges a URL's settings with options that were set separately, and detects conflicts between them. */
 #ifndef TICKETING_MERGE_H
 #define TICKETING_MERGE_H
 
 #include "options.h"
 
-/* What messages call each setting. */
+/* The name to use for each setting in error messages. */
 typedef struct setting_names {
     const char *url;
     const char *addresses;
@@ -19,8 +19,8 @@ typedef struct setting_names {
 /* Fails if a setting contradicts the options' URL. */
 ticketing_status merge_check(ticketing_options *options, const setting_names *names);
 /*
- * Sets *merged to new options, which have the settings of the URL too, and are checked. It reads no file. The message
- * of a failure is in `options`.
+ * Merges the options with their URL's settings, validates the result, and stores a new copy in *merged. No files are
+ * read. On failure, the error message is left in `options`.
  */
 ticketing_status merge_options(ticketing_options *options, ticketing_options **merged);
 

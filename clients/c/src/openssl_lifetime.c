@@ -5,13 +5,13 @@
 
 #ifdef OPENSSL_INIT_NO_ATEXIT
 
-/* Without its clean-up, OpenSSL leaves thread destructors behind, so dlclose must not unload their code. */
+/* Keeps dlclose from unloading OpenSSL, whose thread destructors stay registered when its clean-up is disabled. */
 static void pin_shared_object(void) {
     Dl_info object;
-    /* The version text lies in the object that contains OpenSSL. A function's address could be a stub in another. */
+    /* Locate OpenSSL by its version string, because a function's address could be a stub in another object. */
     if (dladdr(OpenSSL_version(OPENSSL_VERSION), &object) != 0 &&
         dlopen(object.dli_fname, RTLD_LAZY | RTLD_NOLOAD | RTLD_NODELETE) == NULL) {
-        /* OpenSSL is part of the executable, which is never unloaded. The program should not find our error. */
+        /* OpenSSL is linked into the executable, which is never unloaded. Clear the error that dlopen left. */
         (void)dlerror();
     }
 }

@@ -8,17 +8,17 @@
 #define CURLY_QUOTE_FIRST 0x2018
 #define CURLY_QUOTE_LAST 0x201f
 
-/* The first and the last code point of each range. */
+/* The ranges of blank characters, each given by its first and last code point. */
 static const uint32_t BLANKS[][2] = {
     {0x0001, 0x0020}, {0x007f, 0x00a0}, {0x00ad, 0x00ad}, {0x034f, 0x034f}, {0x061c, 0x061c},   {0x115f, 0x1160},
     {0x1680, 0x1680}, {0x180e, 0x180e}, {0x2000, 0x200f}, {0x2028, 0x202f}, {0x205f, 0x206f},   {0x3000, 0x3000},
     {0x3164, 0x3164}, {0xfeff, 0xfeff}, {0xffa0, 0xffa0}, {0xfff9, 0xfffb}, {0xe0000, 0xe007f},
 };
-/* The opening and the closing one of each pair, in UTF-8. They have the same size. */
+/* Pairs of opening and closing quotes, in UTF-8. Both quotes of a pair have the same length. */
 static const char *const QUOTES[][2] = {
     {"\"", "\""}, {"'", "'"}, {"\xe2\x80\x9c", "\xe2\x80\x9d"}, {"\xe2\x80\x98", "\xe2\x80\x99"}};
 
-/* Reads the character at `text`, and returns its size. A byte that is not UTF-8 counts as one. */
+/* Decodes the character at `text`, and returns its size in bytes. An invalid byte is read as U+FFFD, of size 1. */
 static size_t read_character(const char *text, uint32_t *character) {
     const uint8_t *bytes = (const uint8_t *)text;
     size_t size = keys_utf8_sequence(bytes, strnlen(text, sizeof *character));

@@ -1,18 +1,18 @@
-/* Replaces a connection that has gone silent. The caller of all functions holds the lock. */
+/* Detects and closes connections that have gone silent. Call these functions with the broker's mutex held. */
 #ifndef TICKETING_SILENCE_H
 #define TICKETING_SILENCE_H
 
 #include "connection.h"
 
-/* A session begins. */
+/* Resets the silence detection for a new session. */
 void silence_begin(connection *connection);
-/* A release, withdrawal or probe is sent, which a server answers at once. */
+/* Records that a release, renewal, withdrawal or probe is being sent, which should be answered promptly. */
 void silence_asked(connection *connection, int64_t now);
-/* Bytes have come. */
+/* Records that data has arrived, which ends any liveness check. */
 void silence_heard(connection *connection);
-/* Another node has named itself as the leader. If a request is unanswered, this server must show soon that it lives. */
+/* Starts a liveness check if a request is unanswered. Called when another node announces itself as the leader. */
 void silence_suspect(connection *connection);
-/* Another connection was closed because it was silent since this time. This one ends too if it was. */
+/* Called when another connection has been silent from `since` on. Closes this one if it was silent for as long. */
 void silence_share(connection *connection, int64_t since);
 
 #endif

@@ -18,23 +18,23 @@
 
 #define PROGRAM "ticketing-server"
 #define URL_PREFIX "TICKETING_URL="
-/* Longest time until the server prints its URL. */
+/* How long to wait for the server to print its URL. */
 #define START_TIME MS(30000)
-/* Time that the server has to end by itself, before it is killed. */
+/* How long the server gets to exit before it is killed. */
 #define STOP_TIME MS(5000)
 #define POLL_INTERVAL_MS 2
-/* So much is read of the first line, and of the standard error. */
+/* The buffer size for the server's first line of output, and for its standard error. */
 #define OUTPUT_SIZE_BYTES_MAX 8192
 #define ARGUMENT_COUNT_MAX 8
 
 extern char **environ;
 
 struct ticketing_test_server {
-    /* 0 unless it runs. */
+    /* The server's process id, or 0 if it isn't running. */
     pid_t process;
-    /* The end of its standard input that is written to. It is open while the server is among `servers`. */
+    /* The write end of the pipe to the server's standard input. It is open while the server is in `servers`. */
     int input;
-    /* Files without a name. Unlike pipes, they never block the server. */
+    /* Temporary files for standard output and standard error. Pipes could fill up and block the server. */
     FILE *output;
     FILE *log;
     char line[OUTPUT_SIZE_BYTES_MAX];
@@ -43,7 +43,10 @@ struct ticketing_test_server {
     ticketing_test_server *next;
 };
 
-/* The servers whose input is open. A fork's copy of it would keep a server running after this process was killed. */
+/*
+ * The servers whose input pipe is open. A forked child closes its copies of these pipes, which would otherwise keep the
+ * servers running after this process is killed.
+ */
 static ticketing_test_server *servers;
 static pthread_mutex_t servers_lock = PTHREAD_MUTEX_INITIALIZER;
 static pthread_once_t is_prepared = PTHREAD_ONCE_INIT;
@@ -65,7 +68,7 @@ static void prepare(void) { pthread_atfork(lock_servers, unlock_servers, begin_c
 
 static void keep_from_children(int fd) { fcntl(fd, F_SETFD, FD_CLOEXEC); }
 
-/* Returns the end that the server reads, or -1 with errno. */
+/* Creates the pipe for the server's standard input. Returns its read end, or -1 with errno set. */
 static int open_input(ticketing_test_server *server) {
     int ends[2] = {-1, -1};
     pthread_once(&is_prepared, prepare);
@@ -92,7 +95,7 @@ static void close_input(ticketing_test_server *server) {
     unlock_servers();
 }
 
-/* Returns 0, or the number of the error. */
+/* Spawns the server process with its standard streams redirected. Returns 0 or an errno value. */
 static int spawn(ticketing_test_server *server, char *const *arguments, int input) {
     posix_spawn_file_actions_t actions;
     int error = posix_spawn_file_actions_init(&actions);
@@ -113,7 +116,7 @@ static int spawn(ticketing_test_server *server, char *const *arguments, int inpu
     return error;
 }
 
-/* Returns 0, or the number of the error. */
+/* Builds the command line and starts the server. Returns 0 or an errno value. */
 static int run(ticketing_test_server *server, const char *program, unsigned node_count, unsigned flags) {
     char nodes[sizeof "4294967295"];
     snprintf(nodes, sizeof nodes, "%u", node_count);
@@ -141,7 +144,7 @@ static int run(ticketing_test_server *server, const char *program, unsigned node
     return error;
 }
 
-/* Also true in a fork, which so leaves its parent's server alone. */
+/* Whether the server has exited. Also true in a forked child, so that the child leaves its parent's server alone. */
 static int has_ended(ticketing_test_server *server) {
     if (server->process != 0 && waitpid(server->process, NULL, WNOHANG) != 0) {
         server->process = 0;
@@ -154,7 +157,7 @@ static void read_beginning(FILE *file, char text[OUTPUT_SIZE_BYTES_MAX]) {
     text[size > 0 ? size : 0] = 0;
 }
 
-/* Waits for the first line. Returns what went wrong, otherwise NULL. */
+/* Waits for the server to print its URL. Returns NULL on success, or a static error message. */
 static const char *wait_for_url(ticketing_test_server *server) {
     for (int64_t deadline = clock_now() + START_TIME; clock_now() < deadline; poll(NULL, 0, POLL_INTERVAL_MS)) {
         if (has_ended(server)) {
@@ -176,7 +179,7 @@ static void end_process(ticketing_test_server *server) {
     if (!has_ended(server)) {
         kill(server->process, SIGTERM);
     }
-    /* After SIGKILL it ends at once. */
+    /* This loop needs no further limit, because SIGKILL ends the process promptly. */
     for (int64_t deadline = clock_now() + STOP_TIME; !has_ended(server); poll(NULL, 0, POLL_INTERVAL_MS)) {
         if (clock_now() >= deadline) {
             kill(server->process, SIGKILL);

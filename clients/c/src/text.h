@@ -1,4 +1,4 @@
-/* Text as people type and save it. */
+/* Helpers for trimming, splitting and wiping the strings in settings. */
 #ifndef TICKETING_TEXT_H
 #define TICKETING_TEXT_H
 
@@ -6,11 +6,14 @@
 
 /* Removes a byte order mark and outer white space, in place. Returns the new beginning. */
 char *text_trim(char *text);
-/* The same, and one pair of quotes. */
+/* Like text_trim, but also removes one pair of surrounding quotes, and trims the text inside them. */
 char *text_bare(char *text);
-/* Returns the text up to the first `separator`, and moves *rest behind that, or to NULL if there is none. */
+/*
+ * Splits *rest in place at the first `separator`, and returns the part before it. Sets *rest to the part after it, or
+ * to NULL if there is no separator.
+ */
 char *text_take(char **rest, char separator);
-/* Overwrites a text of this size that may hold a token, and frees it. NULL is allowed. */
+/* Wipes `size` bytes of a buffer that may contain a token, and frees it. Does nothing if `text` is NULL. */
 void text_free_secret(void *text, size_t size);
 
 #endif

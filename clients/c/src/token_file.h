@@ -1,4 +1,4 @@
-/* Reads the token from a file, in the forms in which people save one. */
+/* Reads the client token from a file, tolerating comments, quotes, byte order marks and UTF-16. */
 #ifndef TICKETING_TOKEN_FILE_H
 #define TICKETING_TOKEN_FILE_H
 

@@ -184,7 +184,7 @@ static ticketing_status parse(ticketing_options *url, char *rest) {
     return status == TICKETING_OK && rest != NULL && rest[0] != 0 ? read_query(url, rest) : status;
 }
 
-/* A fault may come from a character that the user cannot see. */
+/* Cleans and parses a URL. An error also names the first blank or curly quote, which the user may have overlooked. */
 static ticketing_status parse_pasted(ticketing_options *url, char *text) {
     text = pasted_clean(text);
     unsigned oddity = pasted_first_oddity(text);

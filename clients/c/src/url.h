@@ -5,12 +5,12 @@
 #include "options.h"
 
 /*
- * Gives the options a URL. A message calls it `name`, and quotes nothing of it, because a token may stand in the wrong
- * place.
+ * Parses a URL and stores it in the options. Error messages refer to the URL as `name` and don't quote it, because any
+ * part of it could be a misplaced token.
  */
 ticketing_status url_set(ticketing_options *options, const char *url, const char *name);
 
-/* Refuses a URL or a variable that is not worth parsing. */
+/* Fails if a URL or environment variable is too long to be valid. */
 ticketing_status url_check_size(ticketing_options *options, const char *text, const char *name);
 
 #endif

@@ -20,17 +20,17 @@ class TestServerOptions {
         program_ = std::move(path);
         return *this;
     }
-    // Sets the number of nodes: 3 or 5 for a cluster.
+    // Sets the number of nodes: 1 for a single server, which is the default, or 3 or 5 for a cluster.
     TestServerOptions &nodes(unsigned count) {
         node_count_ = count;
         return *this;
     }
-    // Turns on TLS, with a new authority that the URL names.
+    // Turns on TLS, with a newly generated CA that the server's URL refers to.
     TestServerOptions &tls() {
         flags_ |= TICKETING_TEST_TLS;
         return *this;
     }
-    // Allows Broker::hold.
+    // Makes the server allow long holds, such as those of Broker::hold.
     TestServerOptions &long_holds() {
         flags_ |= TICKETING_TEST_LONG_HOLDS;
         return *this;
@@ -44,12 +44,12 @@ class TestServerOptions {
     unsigned flags_ = 0;
 };
 
-// A running `ticketing-server dev` on free loopback ports. The destructor closes its brokers and stops it. It also ends
-// with the process of the test. Not thread-safe.
+// Runs `ticketing-server dev` on free loopback ports. The destructor closes the server's brokers and stops the server,
+// which also stops if the test process exits. Not thread-safe.
 class TestServer {
   public:
-    // Waits until the server grants locks. Throws std::runtime_error, with the program's standard error, if it cannot
-    // be run, ends, or is not ready within 30 s.
+    // Starts the server and waits until it grants locks. Throws std::runtime_error, with the server's standard error,
+    // if the server cannot be run, exits, or isn't ready within 30 s.
     explicit TestServer(const TestServerOptions &options) {
         char error[error_size];
         handle_.reset(ticketing_test_server_start(options.program_.c_str(), options.node_count_, options.flags_, error,
@@ -68,7 +68,7 @@ class TestServer {
     Broker &broker() { return brokers_.emplace_back(Options::from_url(url())); }
 
   private:
-    // Enough for a sentence and the beginning of a log.
+    // The size of the error buffer in bytes, which fits a message and the beginning of the server's log.
     static constexpr std::size_t error_size = 8192;
 
     struct Stop {
@@ -76,7 +76,7 @@ class TestServer {
     };
 
     std::unique_ptr<ticketing_test_server, Stop> handle_;
-    // After the handle, so that they are closed first.
+    // Declared after handle_, so that the brokers are closed before the server stops.
     std::list<Broker> brokers_;
 };
 
