@@ -56,12 +56,14 @@ static ticketing_status set_name(ticketing_options *options, const char *setting
     if (copy == NULL) {
         return options_no_memory(options);
     }
+
     const char *name = pasted_clean(copy);
     const char *problem = problem_of(name);
     if (problem == NULL) {
         snprintf(options->client_name, sizeof options->client_name, "%s", strcasecmp(name, "off") == 0 ? "" : name);
         options->is_client_name_given = 1;
     }
+
     text_free_secret(copy, strlen(given));
     return problem == NULL ? TICKETING_OK : refuse(options, setting, problem);
 }
@@ -91,6 +93,7 @@ static size_t write_part(char *target, size_t size_max, const char *part) {
     const char *text = part == NULL || part[0] == 0 ? "-" : part;
     size_t text_size = strlen(text);
     size_t at = 0;
+
     while (at < text_size && at < size_max) {
         size_t size = keys_utf8_sequence((const uint8_t *)text + at, text_size - at);
         if (size == 0) {
@@ -102,6 +105,7 @@ static size_t write_part(char *target, size_t size_max, const char *part) {
             break;
         }
     }
+
     target[at] = 0;
     return at;
 }
@@ -121,10 +125,12 @@ ticketing_status client_name_resolve(ticketing_options *options) {
     if (options->is_client_name_given) {
         return TICKETING_OK;
     }
+
     const char *value = getenv(VARIABLE);
     if (value != NULL) {
         return set_name(options, VARIABLE, value);
     }
+
     struct utsname names;
     client_name_default(options->client_name, uname(&names) < 0 ? NULL : names.nodename, getpid(), program_path());
     return TICKETING_OK;

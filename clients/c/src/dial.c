@@ -29,6 +29,7 @@ static void set_options(int fd) {
         {SOL_SOCKET, SO_NOSIGPIPE, 1},
 #endif
     };
+
     for (size_t index = 0; index < sizeof OPTIONS / sizeof *OPTIONS; index++) {
         setsockopt(fd, OPTIONS[index][0], OPTIONS[index][1], &OPTIONS[index][2], sizeof(int));
     }
@@ -39,6 +40,7 @@ static int open_socket(const struct addrinfo *address) {
     if (fd < 0) {
         return -1;
     }
+
     set_options(fd);
     int flags = fcntl(fd, F_GETFL);
     if (flags < 0 || fcntl(fd, F_SETFL, flags | O_NONBLOCK) < 0 || fcntl(fd, F_SETFD, FD_CLOEXEC) < 0) {
@@ -57,12 +59,14 @@ void dial_begin(dial *dial, struct addrinfo *addresses) {
 static void try_next(dial *dial, int64_t now) {
     const struct addrinfo *address = dial->next_address;
     dial->next_address = ++dial->tried_count < ADDRESS_COUNT_MAX ? address->ai_next : NULL;
+
     int fd = open_socket(address);
     if (fd >= 0 && (connect(fd, address->ai_addr, address->ai_addrlen) == 0 || errno == EINPROGRESS)) {
         dial->attempts[dial->attempt_count++] = (dial_attempt){fd, now + CONNECT_TIME};
         dial->next_at = now + CONNECT_STAGGER;
         return;
     }
+
     dial->reason = failure_of_errno(errno);
     if (fd >= 0) {
         close(fd);
@@ -74,6 +78,7 @@ static int check(dial *dial, dial_attempt attempt, int64_t now) {
     struct pollfd entry = {.fd = attempt.fd, .events = POLLOUT};
     int error = 0;
     socklen_t size = sizeof error;
+
     if (poll(&entry, 1, 0) <= 0) {
         if (now < attempt.deadline) {
             return DIAL_PENDING;
@@ -84,6 +89,7 @@ static int check(dial *dial, dial_attempt attempt, int64_t now) {
     } else {
         dial->reason = failure_of_errno(error);
     }
+
     close(attempt.fd);
     return DIAL_FAILED;
 }
@@ -96,12 +102,14 @@ int dial_advance(dial *dial, int64_t now) {
             index++;
             continue;
         }
+
         memmove(attempt, attempt + 1, (--dial->attempt_count - index) * sizeof *attempt);
         if (result != DIAL_FAILED) {
             return result;
         }
         dial->next_at = now;
     }
+
     while (dial->next_address != NULL && dial->next_at <= now) {
         try_next(dial, now);
     }

@@ -60,6 +60,7 @@ static ticketing_status read_tls(ticketing_options *options, char *value) {
     if (strcasecmp(mode, "off") != 0) {
         return options_fail(options, TICKETING_ERROR_INVALID_INPUT, "give off, system or insecure");
     }
+
     options->tls = TLS_OFF;
     options->is_tls_declined = 1;
     return TICKETING_OK;
@@ -78,6 +79,7 @@ static ticketing_status read_variable(ticketing_options *options, const char *na
     if (value == NULL) {
         return TICKETING_OK;
     }
+
     if (url_check_size(options, value, name) != TICKETING_OK) {
         return TICKETING_ERROR_INVALID_INPUT;
     }
@@ -88,9 +90,11 @@ static ticketing_status read_variable(ticketing_options *options, const char *na
         return options_fail(options, TICKETING_ERROR_INVALID_INPUT, "%s: it is a URL; set %s instead", name,
                             VARIABLES.url);
     }
+
     char *copy = strdup(value);
     ticketing_status status = copy == NULL ? options_no_memory(options) : read(options, copy);
     text_free_secret(copy, strlen(value));
+
     if (status != TICKETING_OK) {
         char problem[sizeof options->error];
         memcpy(problem, options->error, sizeof problem);
@@ -111,6 +115,7 @@ static ticketing_status read_variables(ticketing_options *options) {
         {VARIABLES.tls, read_tls, VARIABLES.tls_ca},         {VARIABLES.tls_ca, read_tls_ca, NULL},
         {VARIABLES.server_name, read_server_name, NULL},
     };
+
     ticketing_status status = TICKETING_OK;
     for (size_t index = 0; status == TICKETING_OK && index < sizeof variables / sizeof *variables; index++) {
         const char *name = variables[index].name;
@@ -131,9 +136,11 @@ ticketing_status ticketing_options_read_env(ticketing_options *options) {
         status = url_set(options, url, VARIABLES.url);
         return status == TICKETING_OK ? merge_check(options, &VARIABLES) : status;
     }
+
     if (status != TICKETING_OK || options->url != NULL) {
         return status;
     }
+
     if (getenv(VARIABLES.server_name) != NULL && options->tls == TLS_OFF) {
         return options_fail(options, TICKETING_ERROR_INVALID_INPUT, "%s without TLS: set %s or %s, or remove the name",
                             VARIABLES.server_name, VARIABLES.tls, VARIABLES.tls_ca);

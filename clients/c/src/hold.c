@@ -41,6 +41,7 @@ static void extend(hold *hold) {
     if (missed > SUSPENSION_MIN && missed > hold->missed) {
         hold->missed = missed;
     }
+
     int64_t left = hold->length_max - elapsed - hold->missed;
     ticket_set_lease(hold->ticket, hold->began, left < hold->lease ? left : hold->lease);
     if (left > hold->lease) {
@@ -81,6 +82,7 @@ static void later_ended(hold *hold, ticketing_status status) {
         extend(hold);
         return;
     }
+
     hold_stop(hold);
     if (left > 0 && status == TICKETING_NOT_HELD) {
         hold->ticket->lease_length -= left;
@@ -114,13 +116,16 @@ static int start_renewal(hold *hold, moment now) {
     if (next == NULL) {
         return 0;
     }
+
     release_init(&next->release, grant->broker, keys_retain(grant->keys), renewal_ended);
     next->release.token = grant->token;
     next->release.restart_deadline = deadline_of;
     next->release.outlasts_refusals = hold->confirmed == NULL;
     next->hold = hold;
+
     hold->renewal = &next->release;
     hold->began = now;
+
     release_run(&next->release, now.at, deadline_of(&next->release));
     loop_wake(grant->broker);
     release_drop(&next->release);
@@ -148,6 +153,7 @@ void hold_begin(hold *hold, hold_confirmed confirmed, void *context) {
     hold->first = clock_moment(clock_now());
     hold->confirmed = confirmed;
     hold->context = context;
+
     list_append(&broker_of(hold)->holds, &hold->link);
     if (!start_renewal(hold, hold->first)) {
         first_ended(hold, TICKETING_ERROR_RESOURCES);

@@ -32,11 +32,13 @@ int latch_is_open(latch *latch) { return __atomic_load_n(&latch->state, __ATOMIC
 int latch_wait_until(latch *latch, int64_t deadline) {
     int shut = LATCH_SHUT;
     __atomic_compare_exchange_n(&latch->state, &shut, LATCH_AWAITED, 0, __ATOMIC_RELAXED, __ATOMIC_RELAXED);
+
     while (!latch_is_open(latch)) {
         int64_t left = deadline - clock_now();
         if (left <= 0) {
             return 0;
         }
+
         struct timespec time = {left / MS(1000), left % MS(1000)};
         syscall(SYS_futex, &latch->state, FUTEX_WAIT_PRIVATE, LATCH_AWAITED, &time, NULL, 0);
     }

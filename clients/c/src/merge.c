@@ -52,12 +52,14 @@ static const char *contradiction(const ticketing_options *url, const ticketing_o
     if (url->is_cluster && beside->is_cluster && memcmp(url->fingerprint, beside->fingerprint, FINGERPRINT_SIZE) != 0) {
         return names->fingerprint;
     }
+
     if (beside->token != NULL && (url->token_file != NULL || (url->token != NULL && !has_same_token(url, beside)))) {
         return names->token;
     }
     if (beside->token_file != NULL && (url->token != NULL || differ(url->token_file, beside->token_file))) {
         return names->token_file;
     }
+
     if (beside->tls == TLS_CA_FILE) {
         if (url->tls == TLS_OFF || differ(url->ca_file, beside->ca_file)) {
             return names->tls_ca;
@@ -89,11 +91,13 @@ static ticketing_options completed(const ticketing_options *url, const ticketing
         both.is_cluster = 1;
         memcpy(both.fingerprint, url->fingerprint, sizeof both.fingerprint);
     }
+
     if (url->token != NULL || url->token_file != NULL) {
         both.token = url->token;
         both.token_size = url->token_size;
         both.token_file = url->token_file;
     }
+
     if (beside->tls == TLS_OFF) {
         both.tls = url->tls;
         both.ca_file = url->ca_file;
@@ -109,11 +113,13 @@ ticketing_status merge_options(ticketing_options *options, ticketing_options **m
     if (status != TICKETING_OK) {
         return status;
     }
+
     ticketing_options view = options->url == NULL ? *options : completed(options->url, options);
     status = options_check(&view);
     if (status != TICKETING_OK) {
         return options_fail(options, status, "%s", view.error);
     }
+
     *merged = options_copy(&view);
     return *merged == NULL ? options_no_memory(options) : TICKETING_OK;
 }

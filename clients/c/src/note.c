@@ -23,6 +23,7 @@ request *note_before(connection *connection, request *acquire, int64_t now) {
         acquire->first = *connection->first_last = microseconds_at_least(now, *connection->first_last + 1);
         return NULL;
     }
+
     request *note = malloc(sizeof *note);
     if (note != NULL) {
         *note = (request){.kind = 'R', .is_note = 1, .first = acquire->first, .frame = frame, .ended = ended};

@@ -26,6 +26,7 @@ static size_t read_character(const char *text, uint32_t *character) {
         *character = REPLACEMENT_CHARACTER;
         return 1;
     }
+
     *character = size == 1 ? bytes[0] : bytes[0] & (0x7fu >> size);
     for (size_t index = 1; index < size; index++) {
         *character = *character << 6 | (bytes[index] & 0x3fu);
@@ -69,6 +70,7 @@ char *pasted_trim(char *text) {
         }
         at = next;
     }
+
     *end = 0;
     return begin == NULL ? end : begin;
 }

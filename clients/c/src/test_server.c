@@ -102,16 +102,19 @@ static int spawn(ticketing_test_server *server, char *const *arguments, int inpu
     if (error != 0) {
         return error;
     }
+
     const int streams[] = {input, fileno(server->output), fileno(server->log)};
     for (int fd = 0; error == 0 && fd <= STDERR_FILENO; fd++) {
         keep_from_children(streams[fd]);
         error = posix_spawn_file_actions_adddup2(&actions, streams[fd], fd);
     }
+
     pid_t process = 0;
     if (error == 0) {
         error = posix_spawnp(&process, arguments[0], &actions, NULL, arguments, environ);
     }
     server->process = error == 0 ? process : 0;
+
     posix_spawn_file_actions_destroy(&actions);
     return error;
 }
@@ -132,6 +135,7 @@ static int run(ticketing_test_server *server, const char *program, unsigned node
     if (flags & TICKETING_TEST_LONG_HOLDS) {
         arguments[count++] = "--long-holds";
     }
+
     server->output = tmpfile();
     server->log = tmpfile();
     int input = server->output != NULL && server->log != NULL ? open_input(server) : -1;
@@ -139,6 +143,7 @@ static int run(ticketing_test_server *server, const char *program, unsigned node
         int error = errno;
         return error != 0 ? error : EIO;
     }
+
     int error = spawn(server, arguments, input);
     close(input);
     return error;
@@ -163,6 +168,7 @@ static const char *wait_for_url(ticketing_test_server *server) {
         if (has_ended(server)) {
             return "ended before it was ready";
         }
+
         read_beginning(server->output, server->line);
         char *end = strchr(server->line, '\n');
         if (end != NULL) {
@@ -179,6 +185,7 @@ static void end_process(ticketing_test_server *server) {
     if (!has_ended(server)) {
         kill(server->process, SIGTERM);
     }
+
     /* This loop needs no further limit, because SIGKILL ends the process promptly. */
     for (int64_t deadline = clock_now() + STOP_TIME; !has_ended(server); poll(NULL, 0, POLL_INTERVAL_MS)) {
         if (clock_now() >= deadline) {
@@ -191,11 +198,13 @@ static ticketing_test_server *start(const char *program, unsigned node_count, un
                                     size_t size) {
     program = program == NULL ? PROGRAM : program;
     size = error == NULL ? 0 : size;
+
     ticketing_test_server *server = calloc(1, sizeof *server);
     if (server == NULL) {
         snprintf(error, size, "%s", ticketing_strerror(TICKETING_ERROR_RESOURCES));
         return NULL;
     }
+
     int number = run(server, program, node_count, flags);
     if (number != 0) {
         snprintf(error, size,
@@ -207,10 +216,12 @@ static ticketing_test_server *start(const char *program, unsigned node_count, un
         if (problem == NULL) {
             return server;
         }
+
         char log[OUTPUT_SIZE_BYTES_MAX];
         read_beginning(server->log, log);
         snprintf(error, size, "%s dev %s; its standard error:\n%s", program, problem, log);
     }
+
     ticketing_test_server_stop(server);
     return NULL;
 }
@@ -247,7 +258,9 @@ void ticketing_test_server_stop(ticketing_test_server *server) {
     for (size_t index = 0; index < server->broker_count; index++) {
         ticketing_broker_free(server->brokers[index]);
     }
+
     end_process(server);
+
     if (server->output != NULL) {
         fclose(server->output);
     }

@@ -38,6 +38,7 @@ static ticketing_status decode(ticketing_options *url, const char *name, char *t
         }
     }
     text[size] = 0;
+
     for (size_t index = 0; index < size;) {
         size_t length = keys_utf8_sequence((const uint8_t *)text + index, size - index);
         if (length == 0 || text[index] == 0) {
@@ -77,9 +78,11 @@ static ticketing_status read_host(ticketing_options *url, char *host) {
     if (host[0] != '[' && (name_size == 0 || strspn(host, HOST_CHARACTERS) != name_size)) {
         return fail(url, "a host is empty or invalid; give a name of letters, digits, ., - and _, or an IP address");
     }
+
     if (url->endpoint_count == SLOT_COUNT_MAX) {
         return fail(url, "it has too many hosts; give 1 for a server, or 3 or 5 for a cluster");
     }
+
     ticketing_status status = ticketing_options_add_address(url, host);
     return status == TICKETING_ERROR_INVALID_INPUT
                ? fail(url, "a port is not a number from 1 to 65535; correct it, or leave it out for 5225")
@@ -94,12 +97,14 @@ static ticketing_status read_authority(ticketing_options *url, char *rest) {
         status = read_token(url, rest);
         rest = token_end + 1;
     }
+
     if (status == TICKETING_OK && strchr(rest, ';') != NULL) {
         return fail(url, "it has a semicolon among the hosts; separate them with commas");
     }
     while (status == TICKETING_OK && rest != NULL) {
         status = read_host(url, pasted_trim(text_take(&rest, ',')));
     }
+
     if (status == TICKETING_OK && url->endpoint_count % 2 == 0) {
         return options_fail(url, TICKETING_ERROR_INVALID_INPUT,
                             "it has %zu hosts; give 1 for a server, or 3 or 5 for a cluster", url->endpoint_count);
@@ -117,12 +122,14 @@ static ticketing_status read_parameter(ticketing_options *url, char *value, cons
         return fail(url, "a parameter is unknown; give fingerprint, token_file, ca or server_name; a token stands "
                          "before @, with %3F for ?");
     }
+
     if (values[index] != NULL) {
         return options_fail(url, TICKETING_ERROR_INVALID_INPUT, "%s is given twice; remove one", name);
     }
     if (value == NULL || value[0] == 0) {
         return options_fail(url, TICKETING_ERROR_INVALID_INPUT, "%s is empty; give it a value, or remove it", name);
     }
+
     ticketing_status status = decode(url, name, value);
     values[index] = index == FINGERPRINT || index == SERVER_NAME ? pasted_clean(value) : value;
     return status;
@@ -136,6 +143,7 @@ static ticketing_status read_query(ticketing_options *url, char *rest) {
             return status;
         }
     }
+
     if (url->tls == TLS_OFF && (values[CA] != NULL || values[SERVER_NAME] != NULL)) {
         return fail(url, "ca and server_name need TLS; begin it with " TLS_SCHEME);
     }
@@ -148,6 +156,7 @@ static ticketing_status read_query(ticketing_options *url, char *rest) {
     if (values[FINGERPRINT] != NULL && ticketing_options_set_fingerprint(url, values[FINGERPRINT]) != TICKETING_OK) {
         return fail(url, "fingerprint must be 64 hexadecimal digits, as the server prints it");
     }
+
     int is_whole =
         (values[TOKEN_FILE] == NULL || options_set_token_file(url, values[TOKEN_FILE]) == TICKETING_OK) &&
         (values[CA] == NULL || ticketing_options_set_tls_ca_file(url, values[CA]) == TICKETING_OK) &&
@@ -173,6 +182,7 @@ static ticketing_status parse(ticketing_options *url, char *rest) {
     if (needs_escape(rest)) {
         return fail(url, "it has a #, a space or a control character; write them as %23, %20 and so on");
     }
+
     url->tls = has_tls ? TLS_SYSTEM_ROOTS : TLS_OFF;
     rest += strlen(has_tls ? TLS_SCHEME : PLAIN_SCHEME);
     char *path = text_take(&rest, '?');
@@ -180,6 +190,7 @@ static ticketing_status parse(ticketing_options *url, char *rest) {
     if (path != NULL && path[0] != 0) {
         return fail(url, "it has a path; remove it, or write a / in the token as %2F");
     }
+
     ticketing_status status = read_authority(url, authority);
     return status == TICKETING_OK && rest != NULL && rest[0] != 0 ? read_query(url, rest) : status;
 }
@@ -214,6 +225,7 @@ ticketing_status url_set(ticketing_options *options, const char *url, const char
     if (url_check_size(options, url, name) != TICKETING_OK) {
         return TICKETING_ERROR_INVALID_INPUT;
     }
+
     char *text = strdup(url);
     ticketing_options *parsed = ticketing_options_new();
     int has_memory = text != NULL && parsed != NULL;
@@ -227,6 +239,7 @@ ticketing_status url_set(ticketing_options *options, const char *url, const char
         options->url = parsed;
         parsed = former;
     }
+
     ticketing_options_free(parsed);
     text_free_secret(text, strlen(url));
     return status;

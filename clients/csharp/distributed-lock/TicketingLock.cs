@@ -55,6 +55,7 @@ namespace Ticketing.DistributedLock
         private async Task<IDistributedSynchronizationHandle?> Try(TimeSpan timeout, bool isBlocking, CancellationToken cancellationToken)
         {
             ITicket? ticket = await waiter.Acquire(Name, timeout, isBlocking, cancellationToken).ConfigureAwait(false);
+
             // The lease may have run out while this method was waiting for a pool thread.
             if (ticket?.Remaining == TimeSpan.Zero)
             {

@@ -36,6 +36,7 @@ namespace Ticketing.DistributedLock
         internal async Task<ITicket?> Acquire(string key, TimeSpan timeout, bool isBlocking, CancellationToken cancellationToken)
         {
             cancellationToken.ThrowIfCancellationRequested();
+
             var waited = Stopwatch.StartNew();
             TimeSpan left = timeout == Timeout.InfiniteTimeSpan ? TimeSpan.MaxValue : timeout;
             for (TimeSpan total = left; left > TimeSpan.Zero; left = left > WaitMax ? total - waited.Elapsed : TimeSpan.Zero)

@@ -69,6 +69,7 @@ namespace Ticketing
             this.options = options;
             this.closing = closing;
             this.caller = caller;
+
             number = router.Line.NextNumber();
             deadline = Clock.Now
                 + (options.WaitSeconds == 0 ? Limits.Immediate : TimeSpan.FromSeconds(options.WaitSeconds));
@@ -88,6 +89,7 @@ namespace Ticketing
         {
             using CancellationTokenRegistration whenClosing = bell.RingOn(closing);
             using CancellationTokenRegistration whenCancelled = bell.RingOn(caller);
+
             try
             {
                 for (;;)
@@ -96,6 +98,7 @@ namespace Ticketing
                     var attempt = new Attempt(this);
                     longWait?.Begin(attempt);
                     attempt.Begin(dueAt);
+
                     while (TimeToWait(attempt) is { } left)
                     {
                         // Recompute the time after each wake-up, because an attempt's deadline changes once it is sent.
@@ -191,6 +194,7 @@ namespace Ticketing
             Session session = attempt.Session;
             keepsPermit = !session.ConfirmsWithdrawals;
             releaser.Withdraw(attempt, session);
+
             if (Clock.Now >= attempt.GraceEnd)
             {
                 session.AbortIfSilent(attempt.SentAt);
@@ -233,6 +237,7 @@ namespace Ticketing
         {
             var hold = new LongHold(router, keys, grant, options);
             TicketingException failure;
+
             try
             {
                 ReleaseOutcome? outcome;

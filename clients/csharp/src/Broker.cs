@@ -37,6 +37,7 @@ namespace Ticketing
             releaser = new Releaser(router, work, events);
             permits = new SemaphoreSlim(settings.PendingCountMax);
             warning = options.WaitWarning ?? new WaitWarning();
+
             Domain = options.Fingerprint?.Trim().ToLowerInvariant() ?? "single";
             dropWatch = new DropWatch(this);
         }
@@ -101,6 +102,7 @@ namespace Ticketing
         public Task ReadyAsync(TimeSpan timeout, CancellationToken cancellationToken = default) => Loop.Shared.Run(async () =>
         {
             ThrowIfClosed();
+
             bool isEndless = timeout == Timeout.InfiniteTimeSpan || timeout.TotalMilliseconds > uint.MaxValue;
             if (timeout.TotalMilliseconds <= -1 && !isEndless)
             {
@@ -295,6 +297,7 @@ namespace Ticketing
         private async Task<Ticket> Acquire(byte[][] keys, AcquireOptions options, CancellationToken cancellationToken)
         {
             ThrowIfClosed();
+
             work.Begin();
             try
             {
@@ -317,10 +320,12 @@ namespace Ticketing
         private async Task Close()
         {
             TimeSpan bound = Clock.Now + Limits.Close;
+
             // Cancelling only wakes the pending calls. Their continuations don't run inline.
             closing.Cancel();
             work.End();
             await Within(work.Settled, Limits.ReleaseWindow);
+
             Task disconnected = router.Close();
             releaser.Close();
             // Once the connections are closed, the remaining work ends too. The time limit guards against a listener that blocks.

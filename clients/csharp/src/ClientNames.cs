@@ -44,10 +44,12 @@ namespace Ticketing
             // Don't spend time cleaning a huge value, which is refused below anyway.
             string name = given.Length > Limits.SettingSizeBytesMax ? given : Texts.Cleaned(given);
             byte[] bytes = Encoding.UTF8.GetBytes(name);
+
             Require(name.Length > 0, "it is empty");
             Require(!name.Contains("://"), "it looks like a URL, which may contain a token, and names are logged");
             Require(Encoding.UTF8.GetString(bytes) == name, "it is not valid Unicode");
             Require(bytes.Length <= Limits.ClientNameSizeBytesMax, "it is too long");
+
             return name.Equals("off", StringComparison.OrdinalIgnoreCase) ? null : name;
         }
 

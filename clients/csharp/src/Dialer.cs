@@ -144,6 +144,7 @@ namespace Ticketing
 
             IPAddress[] addresses = lookup.Find(closing);
             Socket socket = Race(new Queue<IPAddress>(addresses.Take(Limits.AddressCountMax)), closing);
+
             string Slow() => awaitsPlainHello
                 ? "no hello within 10 s: " + NoHelloHint
                 : "no handshake within 10 s; check that both sides use TLS or neither" + (settings.Tls is null ? "" : IssuerHint);
@@ -168,6 +169,7 @@ namespace Ticketing
             CancellationToken early = race.Token;
             var attempts = new List<Task<Socket>>();
             Exception last = new IOException("the host has no address");
+
             try
             {
                 while (addresses.Count + attempts.Count > 0)
@@ -255,9 +257,11 @@ namespace Ticketing
             ReadExactly(stream, hello.AsSpan(0, 1));
             awaitsPlainHello = false;
             ReadExactly(stream, hello.AsSpan(1));
+
             byte[] proof = Handshake.Prove(hello, settings.Identity, settings.Token);
             checkSlot(Handshake.Slot(hello));
             stream.Write(proof);
+
             Handshake.CheckVerdict(ReadVerdict(stream));
             return new Link(socket, stream, Handshake.Nonce(hello), Handshake.Slot(hello));
         }
@@ -272,6 +276,7 @@ namespace Ticketing
             TimeSpan end = Clock.Now + time;
             using var watchdog = new Alarm(() => Link.Abort(socket));
             watchdog.Set(time);
+
             using (closing.Register(watchdog.Call))
             {
                 try

@@ -39,6 +39,7 @@ namespace Ticketing
             }
 
             Report(() => listener.Acquired(names, Clock.Now - begin));
+
             // The listener may have used up the lease. Each acquire is reported only once, so this failure gets no AcquireFailed
             // event.
             ticket.RefuseIfLate();
@@ -63,6 +64,7 @@ namespace Ticketing
             // Clear the context, so that tasks started by the listener don't continue on one of our loops.
             SynchronizationContext? context = SynchronizationContext.Current;
             SynchronizationContext.SetSynchronizationContext(null);
+
             try
             {
                 call();

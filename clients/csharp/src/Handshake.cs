@@ -92,6 +92,7 @@ namespace Ticketing
             message.Write(expected.Fingerprint, 0, expected.Fingerprint.Length);
             message.WriteByte(slot);
             message.Write(hello, NonceOffset, HelloSize - NonceOffset);
+
             using var hmac = new HMACSHA256(token);
             return hmac.ComputeHash(message.ToArray());
         }

@@ -31,6 +31,7 @@ namespace Ticketing
             // Check only real tickets, which a wrapper around a broker returns. A fake ticket may be expired on purpose, to test
             // LeaseEnded.
             (ticket as Ticket)?.RefuseIfLate();
+
             await using (ticket.ConfigureAwait(false))
             {
                 await work(ticket).ConfigureAwait(false);

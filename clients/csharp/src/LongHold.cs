@@ -73,6 +73,7 @@ namespace Ticketing
         internal async Task Keep(PendingWork work, CancellationToken closing)
         {
             work.Begin();
+
             try
             {
                 using (bell)
@@ -131,6 +132,7 @@ namespace Ticketing
             Grant next = bound.From(begunAt, lease);
             var request = new LaterRenewal(this, Clock.Now + Remaining);
             ReleaseOutcome? outcome = await Run(request);
+
             lock (gate)
             {
                 if (isStopped || outcome is null || Remaining == TimeSpan.Zero)

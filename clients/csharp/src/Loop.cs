@@ -53,6 +53,7 @@ namespace Ticketing
         {
             SynchronizationContext? callers = Current;
             SetSynchronizationContext(this);
+
             try
             {
                 Task<T> task = begin();

@@ -137,10 +137,12 @@ namespace Ticketing
             given.Addresses = Addresses.Count == 0 ? null : Addresses.Select(text => Endpoint.Parse(text).Address).ToArray();
             given.Fingerprint = Fingerprint?.Trim().ToLowerInvariant();
             given.Token = Token?.Length > 0 ? Token : null;
+
             Target target = Origin
                 .And(given, part => new InvalidInputException(
                     $"the option {part} contradicts the URL or the environment; give this setting in one place"))
                 .Checked();
+
             var completed = (BrokerOptions)MemberwiseClone();
             completed.Addresses = target.AddressesOrDefault;
             completed.Fingerprint = target.Fingerprint;
@@ -302,6 +304,7 @@ namespace Ticketing
             int port = hasPort ? int.Parse(match.Groups["port"].Value, CultureInfo.InvariantCulture) : Limits.PortDefault;
             bool isSix = match.Groups["six"].Success;
             string host = match.Groups[isSix ? "six" : "host"].Value;
+
             if (!match.Success
                 || port < 1
                 || port > 65_535
@@ -334,6 +337,7 @@ namespace Ticketing
             Identity = fingerprint is null ? Identity.Single() : Identity.Member(count, fingerprint);
             WallClock = options.WallClock;
             Token = CheckedToken(options, Endpoints);
+
             PendingCountMax = options.PendingCountMax >= 1 && options.PendingCountMax <= Limits.PendingCountMax
                 ? options.PendingCountMax
                 : throw new InvalidInputException(

@@ -209,6 +209,7 @@ namespace Ticketing
             frame[0] = (byte)kind;
             BinaryPrimitives.WriteUInt16BigEndian(frame.Slice(1), (ushort)bodySize);
             BinaryPrimitives.WriteUInt64BigEndian(frame.Slice(HeadSize), requestId);
+
             int offset = HeadSize + fixedSize;
             if (!single)
             {

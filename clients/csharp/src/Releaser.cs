@@ -81,6 +81,7 @@ namespace Ticketing
             work.Begin();
             var release = new Release(router, keys, token, deadline, isWithdrawal);
             bool goesOn = false;
+
             try
             {
                 using (abandoned.Register(awaited => ((Release)awaited).ExpireSoon(), release))

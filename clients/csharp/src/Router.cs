@@ -48,12 +48,14 @@ namespace Ticketing
             // To keep acquires in order, don't fall back to another connection until a lost one has handed back its unsent
             // requests.
             Line = new Line(() => Take()?.Session);
+
             IEnumerable<Endpoint> endpoints = settings.Identity.SlotCount == 0
                 ? Enumerable.Repeat(settings.Endpoints[0], SingleConnectionCount)
                 : settings.Endpoints;
             connections = endpoints.Select(endpoint => new Connection(endpoint, settings, this)).ToArray();
             slots = new Slots(connections);
             lastFailed = connections[0];
+
             foreach (Connection connection in connections)
             {
                 connection.Start();
@@ -82,6 +84,7 @@ namespace Ticketing
         {
             Connection failed = lastFailed;
             string text = $"{failed.Address}: {failed.Obstacle}";
+
             foreach (Connection other in connections)
             {
                 if (other.Awaited is { } awaited && !text.Contains(awaited))

@@ -78,6 +78,7 @@ namespace Ticketing
             Require(Tls != TlsMode.Off || other.ServerName is null, Part.ServerName);
             Require(TokenFile is null || other.Token is null, Part.Token);
             Require(Token is null || other.TokenFile is null, Part.TokenFile);
+
             return new Target
             {
                 Addresses = Agreed(Addresses, other.Addresses, AreSame, Part.Addresses),

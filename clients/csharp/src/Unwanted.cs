@@ -41,6 +41,7 @@ namespace Ticketing
                 }
 
                 await release.RepeatSlowly();
+
                 lock (releases)
                 {
                     if (releases.GetValueOrDefault(keys) == release)

@@ -79,6 +79,7 @@ namespace Ticketing
                 !url.Value.Any(next => next == '#' || next == ' ' || char.IsControl(next)),
                 "it has a #, a space or a control character; write # as %23, a space as %20, and so on");
             Require(url.Groups["path"].Length <= 1, "it has a path; remove that, and write a / in the token as %2F");
+
             string authority = url.Groups["authority"].Value;
             int at = authority.LastIndexOf('@');
             Require(at != 0, "the token before the @ is empty; give the server's client token, or remove the @");
@@ -87,11 +88,13 @@ namespace Ticketing
                 Token = at < 0 ? null : Token(Decoded(authority.Substring(0, at), "the token")),
                 Addresses = Addresses(authority.Substring(at + 1)),
             };
+
             Dictionary<string, string> parameters = Parameters(url.Groups["query"].Value);
             target.TokenFile = parameters.GetValueOrDefault("token_file");
             target.Ca = parameters.GetValueOrDefault("ca");
             target.ServerName = parameters.TryGetValue("server_name", out string name) ? ServerName(Texts.Cleaned(name)) : null;
             target.Tls = url.Groups["tls"].Length == 0 ? TlsMode.Off : target.Ca is null ? TlsMode.Verified : TlsMode.Ca;
+
             Require(
                 target.Tls != TlsMode.Off || (target.Ca ?? target.ServerName) is null,
                 "ca and server_name need TLS; begin it with ticketings://, or remove them");
@@ -148,6 +151,7 @@ namespace Ticketing
                     $"a parameter is unknown; use only {string.Join(", ", Known)}; a token stands before @, with %3F for ?");
                 Require(!parameters.ContainsKey(name), $"it has the parameter {name} twice; remove one");
                 Require(parts.Length == 2 && parts[1].Length > 0, $"the parameter {name} is empty; give it a value, or remove it");
+
                 parameters[name] = Decoded(parts[1], "the parameter " + name);
             }
 

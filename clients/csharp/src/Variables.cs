@@ -28,6 +28,7 @@ namespace Ticketing
                 Ca = Value(Name(Part.Ca), (parser, path) => path),
                 ServerName = Setting(Part.ServerName, (parser, name) => name),
             };
+
             if (others.Token != null && others.TokenFile != null)
             {
                 throw Both(Name(Part.Token), Name(Part.TokenFile), "are both set");

@@ -45,6 +45,7 @@ namespace Ticketing
 
             string line = $"Ticketing: warning: still waiting for {Keys.Quoted(new[] { key })}, "
                 + $"but no server has taken the request for {(long)untaken.TotalSeconds} s: {Keys.Escaped(cause().Message)}";
+
             try
             {
                 OwnThread.Start("warn", () => Write(line));

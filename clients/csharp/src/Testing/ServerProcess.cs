@@ -75,6 +75,7 @@ namespace Ticketing.Testing
 
             Stop();
             logReader.Join(LastOutputTimeMillisecondsMax);
+
             string fault = isInTime ? "printed no TICKETING_URL" : $"was not ready within {timeout.TotalSeconds} s";
             lock (log)
             {
@@ -120,6 +121,7 @@ namespace Ticketing.Testing
                     // An unhandled exception on this thread would crash the whole test run.
                 }
             });
+
             thread.IsBackground = true;
             thread.Start();
             return thread;
