@@ -48,7 +48,7 @@ namespace Ticketing
         /// Whether no call, release or withdrawal is in progress. The order of the checks matters, because a release joins the
         /// background retries before it stops counting as pending work.
         /// </summary>
-        internal bool IsIdle => work.IsIdle && !releaser.HasUnwanted;
+        internal bool IsIdle => work.IsIdle && !releaser.HasBackgroundRetries;
 
         /// <summary>Creates a broker. It connects in the background.</summary>
         /// <param name="options">The servers and how to connect to them.</param>

@@ -72,7 +72,7 @@ namespace Ticketing
         internal const int KeepAliveCount = 3;
 
         /// <summary>The most releases and withdrawals that a broker retries in the background at once.</summary>
-        internal const int UnwantedCountMax = 16_384;
+        internal const int BackgroundRetryCountMax = 16_384;
 
         /// <summary>The most IP addresses to try for one host name.</summary>
         internal const int AddressCountMax = 16;
@@ -143,10 +143,10 @@ namespace Ticketing
         internal static readonly TimeSpan ReleaseAttempt = TimeSpan.FromSeconds(2);
 
         /// <summary>How long a release or withdrawal is retried in total, including in the background.</summary>
-        internal static readonly TimeSpan UnwantedWindow = TimeSpan.FromSeconds(600);
+        internal static readonly TimeSpan BackgroundRetryWindow = TimeSpan.FromSeconds(600);
 
         /// <summary>The pause between background retries of a release or withdrawal.</summary>
-        internal static readonly TimeSpan UnwantedPause = TimeSpan.FromSeconds(1);
+        internal static readonly TimeSpan BackgroundRetryPause = TimeSpan.FromSeconds(1);
 
         /// <summary>How long closing may take, even if a task of the broker is blocked.</summary>
         internal static readonly TimeSpan Close = TimeSpan.FromSeconds(6);
@@ -157,7 +157,7 @@ namespace Ticketing
         internal static readonly TimeSpan Silence = TimeSpan.FromSeconds(2);
 
         /// <summary>How long a liveness check waits for the server to send something before it closes the session.</summary>
-        internal static readonly TimeSpan Suspicion = TimeSpan.FromMilliseconds(500);
+        internal static readonly TimeSpan LivenessCheck = TimeSpan.FromMilliseconds(500);
 
         /// <summary>
         /// If the wall clock gains more than this on the monotonic clock, the machine is assumed to have been suspended.

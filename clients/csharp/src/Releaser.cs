@@ -10,7 +10,7 @@ namespace Ticketing
         private readonly Router router;
         private readonly PendingWork work;
         private readonly Events? events;
-        private readonly Unwanted unwanted = new Unwanted();
+        private readonly BackgroundRetries backgroundRetries = new BackgroundRetries();
 
         internal Releaser(Router router, PendingWork work, Events? events)
         {
@@ -20,7 +20,7 @@ namespace Ticketing
         }
 
         /// <summary>Whether any release or withdrawal is still being retried in the background.</summary>
-        internal bool HasUnwanted => !unwanted.IsEmpty;
+        internal bool HasBackgroundRetries => !backgroundRetries.IsEmpty;
 
         /// <summary>
         /// Releases a lock. Throws Closed, Rejected or ReleaseUnconfirmed. Before it returns an outcome, it calls
@@ -37,12 +37,12 @@ namespace Ticketing
         /// <summary>Starts a new release after a failed one, and stops the failed release's background retries.</summary>
         internal Task<ReleaseOutcome> ReleaseAgain(byte[][] keys, Grant grant, Action repeated)
         {
-            unwanted.Stop(keys);
+            backgroundRetries.Stop(keys);
             return Release(keys, grant, repeated);
         }
 
         /// <summary>Stops all background retries. Call this after closing the router.</summary>
-        internal void Close() => unwanted.StopAll();
+        internal void Close() => backgroundRetries.StopAll();
 
         /// <summary>Releases a lock without reporting the outcome to a caller.</summary>
         internal void ReleaseInBackground(byte[][] keys, Grant grant) => IgnoreFailure(Release(keys, grant));
@@ -80,7 +80,7 @@ namespace Ticketing
         {
             work.Begin();
             var release = new Release(router, keys, token, deadline, isWithdrawal);
-            bool goesOn = false;
+            bool continuesInBackground = false;
 
             try
             {
@@ -99,13 +99,13 @@ namespace Ticketing
                     return outcome;
                 }
 
-                goesOn = true;
-                _ = unwanted.Continue(keys, release);
+                continuesInBackground = true;
+                _ = backgroundRetries.Continue(keys, release);
                 throw new ReleaseUnconfirmedException();
             }
             finally
             {
-                if (!goesOn)
+                if (!continuesInBackground)
                 {
                     release.Dispose();
                 }

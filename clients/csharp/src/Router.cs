@@ -205,7 +205,7 @@ namespace Ticketing
             Change(() => Follow(slot));
             if (isItself)
             {
-                Others(connection).ForEach(other => other.Doubt());
+                Others(connection).ForEach(other => other.CheckLiveness());
             }
         }
 

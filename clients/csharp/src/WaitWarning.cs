@@ -36,15 +36,15 @@ namespace Ticketing
         /// Warns that a call hasn't been queued for the given time, unless that time is still short or the last warning was too
         /// recent.
         /// </summary>
-        internal void Consider(byte[] key, TimeSpan untaken, Func<TicketingException> cause)
+        internal void Consider(byte[] key, TimeSpan outage, Func<TicketingException> cause)
         {
-            if (untaken < delay || !TakeTurn())
+            if (outage < delay || !TakeTurn())
             {
                 return;
             }
 
             string line = $"Ticketing: warning: still waiting for {Keys.Quoted(new[] { key })}, "
-                + $"but no server has taken the request for {(long)untaken.TotalSeconds} s: {Keys.Escaped(cause().Message)}";
+                + $"but no server has taken the request for {(long)outage.TotalSeconds} s: {Keys.Escaped(cause().Message)}";
 
             try
             {

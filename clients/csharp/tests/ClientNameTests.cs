@@ -119,7 +119,7 @@ namespace Ticketing.Tests
                 new BrokerOptions(nodes.Select(node => node.Address).ToArray()) { Fingerprint = new string('0', 64) });
             await ScriptedServer.Until(() => nodes.All(node => !node.Names.IsEmpty), "all names");
             nodes[0].Peers.First().Announce(0);
-            await Task.Delay(Limits.Silence + Limits.Suspicion + TimeSpan.FromSeconds(1));
+            await Task.Delay(Limits.Silence + Limits.LivenessCheck + TimeSpan.FromSeconds(1));
             Assert.That(nodes.Select(node => node.Peers.Count), Is.All.EqualTo(1));
             Assert.That(nodes.SelectMany(node => node.Requests), Is.Empty);
             Ticket ticket = await broker.AcquireAsync("k", Times);

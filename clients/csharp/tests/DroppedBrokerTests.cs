@@ -54,7 +54,7 @@ namespace Ticketing.Tests
                 return ticket.ReleaseAsync();
             });
             await Fails(ErrorCode.ReleaseUnconfirmed, () => release);
-            await Task.Delay(Limits.UnwantedPause / 2);
+            await Task.Delay(Limits.BackgroundRetryPause / 2);
             Collect();
             int count = server.Requests.Count;
             server.Script(ScriptedServer.ConfirmReleases);

@@ -58,7 +58,7 @@ namespace Ticketing.Tests
             Ticket ticket = await Connect(server.Address).AcquireAsync("k", Times);
             server.Script(request => request.Peer.Reply('E', request.RequestId, Reply.CodeNotActive));
             await Fails(ErrorCode.ReleaseUnconfirmed, ticket.ReleaseAsync);
-            await Task.Delay(Limits.UnwantedPause / 2);
+            await Task.Delay(Limits.BackgroundRetryPause / 2);
             int count = server.Requests.Count;
             server.Script(ScriptedServer.GrantAll());
             await ScriptedServer.Until(() => server.Requests.Count > count, "another attempt");

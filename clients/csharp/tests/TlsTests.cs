@@ -111,7 +111,7 @@ namespace Ticketing.Tests
             foreach (byte[] saved in files)
             {
                 File.WriteAllBytes(Pem("saved"), saved);
-                Assert.That(Authorities.Read(Pem("saved")), Is.EqualTo(Authorities.Read(Pem("ca"))));
+                Assert.That(CaCertificates.Read(Pem("saved")), Is.EqualTo(CaCertificates.Read(Pem("ca"))));
             }
 
             File.WriteAllText(Pem("saved"), Damaged);

@@ -3,7 +3,7 @@ using System;
 namespace Ticketing
 {
     /// <summary>Detects that a session's server has gone silent. Receiving any data counts as a sign of life.</summary>
-    internal sealed class Suspicion
+    internal sealed class LivenessCheck
     {
         private readonly Session session;
         private readonly object gate;
@@ -17,7 +17,7 @@ namespace Ticketing
         /// <param name="session">The session.</param>
         /// <param name="gate">The session's lock.</param>
         /// <param name="silentSince">Called with the start of the silence when the server has been silent for too long.</param>
-        internal Suspicion(Session session, object gate, Action<TimeSpan> silentSince)
+        internal LivenessCheck(Session session, object gate, Action<TimeSpan> silentSince)
         {
             this.session = session;
             this.gate = gate;
@@ -42,13 +42,13 @@ namespace Ticketing
         /// Starts a liveness check, which runs the action if the session is still silent after a short delay. The delay lets the
         /// reader catch up in case this process was paused.
         /// </summary>
-        internal void Suspect(TimeSpan since, Action action) => new Alarm(() =>
+        internal void Start(TimeSpan since, Action action) => new Alarm(() =>
         {
             if (!session.HasEnded && session.IsSilentSince(since))
             {
                 action();
             }
-        }).Set(Limits.Suspicion);
+        }).Set(Limits.LivenessCheck);
 
         /// <summary>Stops the timer. Call this after the session has ended.</summary>
         internal void End() => sweeper.Dispose();
@@ -89,7 +89,7 @@ namespace Ticketing
                 SweepAfter(Limits.Silence);
             }
 
-            Suspect(since, () => silentSince(since));
+            Start(since, () => silentSince(since));
         }
     }
 }

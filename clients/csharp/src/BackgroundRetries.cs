@@ -7,7 +7,7 @@ namespace Ticketing
     /// Keeps retrying releases and withdrawals after their deadline, because a server that comes back may still hold their locks.
     /// No caller waits for these retries.
     /// </summary>
-    internal sealed class Unwanted
+    internal sealed class BackgroundRetries
     {
         /// <summary>
         /// The running retries, indexed by the identity of their key array. Each lock and each withdrawal has its own array.
@@ -34,7 +34,7 @@ namespace Ticketing
             {
                 lock (releases)
                 {
-                    if (releases.Count >= Limits.UnwantedCountMax || !releases.TryAdd(keys, release))
+                    if (releases.Count >= Limits.BackgroundRetryCountMax || !releases.TryAdd(keys, release))
                     {
                         return;
                     }

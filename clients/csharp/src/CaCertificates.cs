@@ -10,7 +10,7 @@ using System.Text.RegularExpressions;
 namespace Ticketing
 {
     /// <summary>Reads the certificates from a PEM CA file, tolerating comments, byte order marks and UTF-16.</summary>
-    internal static class Authorities
+    internal static class CaCertificates
     {
         private const string Begin = "-----BEGIN CERTIFICATE-----";
         private const string Block = Begin + "(?>([^-]*))-----END CERTIFICATE-----";
