@@ -281,7 +281,7 @@ namespace Ticketing
         {
             Reply reply = attempt.Answer;
             silence = null;
-            if (reply.IsNotLeader || (reply.Op == 'B' && options.IsLongWait && attempt.IsResent))
+            if (reply.IsNotLeader || (reply.Op == ReplyOp.Busy && options.IsLongWait && attempt.IsResent))
             {
                 refusal = reply;
                 return retryPauses.Next();
@@ -289,13 +289,13 @@ namespace Ticketing
 
             switch (reply.Op)
             {
-                case 'T' when options.IsLongWait:
+                case ReplyOp.TimedOut when options.IsLongWait:
                     refusal = null;
                     retryPauses = new Pauses(Limits.RetryPauseMin, Limits.RetryPauseMax);
                     return TimeSpan.Zero;
-                case 'T':
+                case ReplyOp.TimedOut:
                     throw new LockTimeoutException(keys);
-                case 'B':
+                case ReplyOp.Busy:
                     throw new BusyException(keys);
                 default:
                     throw new RejectedException(reply.Detail, keys);
@@ -336,7 +336,7 @@ namespace Ticketing
                 return new LockTimeoutException(keys);
             }
 
-            if (refusal is { Op: 'B' })
+            if (refusal is { Op: ReplyOp.Busy })
             {
                 return new BusyException(keys);
             }
@@ -348,7 +348,7 @@ namespace Ticketing
                 return new UnauthorizedException(router.TokenHasColon);
             }
 
-            if (refusal is { Op: 'M' } moved && moved.Detail != Reply.NoSlot && router.Unreachable(moved.Detail) is { } reason)
+            if (refusal is { Op: ReplyOp.Moved } moved && moved.Detail != Reply.NoSlot && router.Unreachable(moved.Detail) is { } reason)
             {
                 return new NotConnectedException(reason);
             }

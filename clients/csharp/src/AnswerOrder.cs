@@ -9,7 +9,11 @@ namespace Ticketing
     /// </summary>
     internal sealed class AnswerOrder
     {
-        private const string ProvingAnswers = "ASRGNT";
+        /// <summary>The replies that the server sends in the order of its decisions.</summary>
+        private static readonly char[] OrderedReplies =
+        {
+            ReplyOp.Granted, ReplyOp.GrantedSet, ReplyOp.Released, ReplyOp.ReleasedSet, ReplyOp.NotHeld, ReplyOp.TimedOut,
+        };
 
         private TimeSpan latest;
         private TimeSpan latestWallLead;
@@ -42,12 +46,12 @@ namespace Ticketing
 
             if (request.IsWithdrawal && !(request.IsProbe && reply.IsUndecided))
             {
-                confirmsWithdrawals = reply.Op == 'R';
-                lacksWithdrawals = reply.Op == 'N';
+                confirmsWithdrawals = reply.Op == ReplyOp.Released;
+                lacksWithdrawals = reply.Op == ReplyOp.NotHeld;
                 isKept |= confirmsWithdrawals;
             }
 
-            if (request.SentAt > latest && ProvingAnswers.IndexOf(reply.Op) >= 0)
+            if (request.SentAt > latest && Array.IndexOf(OrderedReplies, reply.Op) >= 0)
             {
                 latest = request.SentAt;
                 latestWallLead = request.WallLead;

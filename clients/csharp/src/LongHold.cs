@@ -191,7 +191,7 @@ namespace Ticketing
             protected override bool IsObsolete => hold.Remaining == TimeSpan.Zero;
 
             protected override Reply Interpret(Reply reply) =>
-                reply.Op == 'E' ? new Reply('E', reply.RequestId, 0, Reply.CodeNotActive) : reply;
+                reply.Op == ReplyOp.Refused ? new Reply(ReplyOp.Refused, reply.RequestId, 0, Reply.CodeNotActive) : reply;
         }
     }
 }

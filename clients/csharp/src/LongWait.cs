@@ -64,8 +64,8 @@ namespace Ticketing
         /// <summary>Records a reply that the call will respond to with a retry.</summary>
         internal void Answered(Request request, Reply reply, TimeSpan at)
         {
-            isBusy = reply.Op == 'B';
-            Count(reply.Op == 'T' || at - request.SentAt >= Limits.Taken, at);
+            isBusy = reply.Op == ReplyOp.Busy;
+            Count(reply.Op == ReplyOp.TimedOut || at - request.SentAt >= Limits.Taken, at);
         }
 
         /// <summary>Records that the request's session has ended, so the request is about to be withdrawn.</summary>

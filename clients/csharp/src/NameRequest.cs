@@ -8,7 +8,7 @@ namespace Ticketing
         private readonly string name;
 
         internal NameRequest(string name)
-            : base('R', Array.Empty<byte[]>())
+            : base(RequestKind.Release, Array.Empty<byte[]>())
         {
             this.name = name;
         }

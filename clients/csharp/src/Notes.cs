@@ -39,7 +39,7 @@ namespace Ticketing
             private readonly long first;
 
             internal Note(Notes notes, long first)
-                : base('R', Array.Empty<byte[]>())
+                : base(RequestKind.Release, Array.Empty<byte[]>())
             {
                 this.notes = notes;
                 this.first = first;

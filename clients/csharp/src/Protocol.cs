@@ -20,11 +20,14 @@ namespace Ticketing
     internal readonly struct Reply : IEquatable<Reply>
     {
         internal const byte NoSlot = 255;
+        internal const byte CodeBadKey = 1;
+        internal const byte CodeBadLease = 2;
         internal const byte CodeNotActive = 3;
         internal const byte CodeNoLeader = 4;
-        internal const byte CodeMax = 7;
-
-        private static readonly string[] CodeAnswers = { "", "ARSG", "AS", "ARSG", "ARSG", "SG", "RG", "RG" };
+        internal const byte CodeBadKeySet = 5;
+        internal const byte CodeGroupMismatch = 6;
+        internal const byte CodeBadToken = 7;
+        internal const byte CodeMax = CodeBadToken;
 
         internal Reply(char op, ulong requestId, ulong token, byte detail)
         {
@@ -48,16 +51,16 @@ namespace Ticketing
         /// </summary>
         internal byte Detail { get; }
 
-        internal bool IsGrant => Op == 'A' || Op == 'S';
+        internal bool IsGrant => Op == ReplyOp.Granted || Op == ReplyOp.GrantedSet;
 
         /// <summary>Whether the server did nothing because it isn't the leader, or isn't serving requests at the moment.</summary>
-        internal bool IsNotLeader => Op == 'M' || (Op == 'E' && (Detail == CodeNotActive || Detail == CodeNoLeader));
+        internal bool IsNotLeader => Op == ReplyOp.Moved || (Op == ReplyOp.Refused && (Detail == CodeNotActive || Detail == CodeNoLeader));
 
         /// <summary>
         /// Whether the reply is Indeterminate or comes from a server that isn't an active leader, and so gives no definite
         /// result.
         /// </summary>
-        internal bool IsUndecided => Op == 'I' || IsNotLeader;
+        internal bool IsUndecided => Op == ReplyOp.Indeterminate || IsNotLeader;
 
         public bool Equals(Reply other) =>
             Op == other.Op && RequestId == other.RequestId && Token == other.Token && Detail == other.Detail;
@@ -66,24 +69,36 @@ namespace Ticketing
 
         public override int GetHashCode() => (Op, RequestId, Token, Detail).GetHashCode();
 
-        /// <summary>Whether the reply may answer a request of that kind.</summary>
+        /// <summary>Whether this reply is a valid answer to a request of the given <see cref="RequestKind"/>.</summary>
         internal bool Answers(char kind)
         {
-            string kinds = Op switch
+            bool isAcquire = kind == RequestKind.Acquire || kind == RequestKind.AcquireSet;
+            bool isSet = kind == RequestKind.AcquireSet || kind == RequestKind.ReleaseSet;
+
+            return Op switch
             {
-                'A' => "A",
-                'S' => "S",
-                'R' => "R",
-                'G' => "G",
-                'N' => "RG",
-                'T' => "AS",
-                'B' => "AS",
-                'M' => "ARSG",
-                'I' => "ARSG",
-                'E' => CodeAnswers[Detail],
-                _ => "",
+                ReplyOp.Granted => kind == RequestKind.Acquire,
+                ReplyOp.GrantedSet => kind == RequestKind.AcquireSet,
+                ReplyOp.Released => kind == RequestKind.Release,
+                ReplyOp.ReleasedSet => kind == RequestKind.ReleaseSet,
+                ReplyOp.NotHeld => !isAcquire,
+                ReplyOp.TimedOut => isAcquire,
+                ReplyOp.Busy => isAcquire,
+                ReplyOp.Moved => true,
+                ReplyOp.Indeterminate => true,
+                ReplyOp.Refused => Detail switch
+                {
+                    CodeBadKey => true,
+                    CodeBadLease => isAcquire,
+                    CodeNotActive => true,
+                    CodeNoLeader => true,
+                    CodeBadKeySet => isSet,
+                    CodeGroupMismatch => !isAcquire,
+                    CodeBadToken => !isAcquire,
+                    _ => false,
+                },
+                _ => false,
             };
-            return kinds.IndexOf(kind) >= 0;
         }
     }
 
@@ -102,9 +117,9 @@ namespace Ticketing
         /// <summary>The placeholder key of a note: a space, followed by 8 bytes that are overwritten with the current time.</summary>
         private static readonly byte[][] NoteKeys = { new byte[] { (byte)' ', 0, 0, 0, 0, 0, 0, 0, 0 } };
 
-        internal static char AcquireKind(byte[][] keys) => keys.Length == 1 ? 'A' : 'S';
+        internal static char AcquireKind(byte[][] keys) => keys.Length == 1 ? RequestKind.Acquire : RequestKind.AcquireSet;
 
-        internal static char ReleaseKind(byte[][] keys) => keys.Length == 1 ? 'R' : 'G';
+        internal static char ReleaseKind(byte[][] keys) => keys.Length == 1 ? RequestKind.Release : RequestKind.ReleaseSet;
 
         /// <summary>Encodes an acquire for one key or a set. The keys must be valid and in ascending order.</summary>
         internal static int Acquire(Span<byte> room, ulong requestId, byte waitSeconds, byte leaseSeconds, byte[][] keys)
@@ -173,7 +188,7 @@ namespace Ticketing
                 throw ProtocolFault.InReply("unknown reply opcode");
             }
 
-            if (op == 'L' && voterCount == 0)
+            if (op == ReplyOp.Leader && voterCount == 0)
             {
                 throw ProtocolFault.InReply("leader announcement outside cluster mode");
             }
@@ -234,20 +249,20 @@ namespace Ticketing
         {
             switch (op)
             {
-                case 'A':
-                case 'S':
+                case ReplyOp.Granted:
+                case ReplyOp.GrantedSet:
                     return 16;
-                case 'M':
-                case 'E':
+                case ReplyOp.Moved:
+                case ReplyOp.Refused:
                     return 9;
-                case 'R':
-                case 'G':
-                case 'N':
-                case 'T':
-                case 'B':
-                case 'I':
+                case ReplyOp.Released:
+                case ReplyOp.ReleasedSet:
+                case ReplyOp.NotHeld:
+                case ReplyOp.TimedOut:
+                case ReplyOp.Busy:
+                case ReplyOp.Indeterminate:
                     return 8;
-                case 'L':
+                case ReplyOp.Leader:
                     return 1;
                 default:
                     return -1;
@@ -256,7 +271,7 @@ namespace Ticketing
 
         private static Reply Body(char op, ReadOnlySpan<byte> body, int voterCount)
         {
-            if (op == 'L')
+            if (op == ReplyOp.Leader)
             {
                 return new Reply(op, 0, 0, Slot(body[0], voterCount));
             }
@@ -269,15 +284,15 @@ namespace Ticketing
 
             switch (op)
             {
-                case 'A':
-                case 'S':
+                case ReplyOp.Granted:
+                case ReplyOp.GrantedSet:
                     ulong token = BinaryPrimitives.ReadUInt64BigEndian(body.Slice(8));
                     return token != 0
                         ? new Reply(op, requestId, token, 0)
                         : throw ProtocolFault.InReply("token of a grant is 0");
-                case 'M':
+                case ReplyOp.Moved:
                     return new Reply(op, requestId, 0, Slot(body[8], voterCount));
-                case 'E':
+                case ReplyOp.Refused:
                     return body[8] >= 1 && body[8] <= Reply.CodeMax
                         ? new Reply(op, requestId, 0, body[8])
                         : throw ProtocolFault.InReply("unknown error code");

@@ -40,7 +40,7 @@ namespace Ticketing
 
         internal byte[][] Keys { get; }
 
-        internal bool IsAcquire => Kind == 'A' || Kind == 'S';
+        internal bool IsAcquire => Kind == RequestKind.Acquire || Kind == RequestKind.AcquireSet;
 
         /// <summary>Whether this request withdraws an acquire. Older servers don't support withdrawals.</summary>
         internal virtual bool IsWithdrawal => false;

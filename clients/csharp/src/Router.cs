@@ -187,7 +187,7 @@ namespace Ticketing
             Change(() =>
             {
                 Leave(connection);
-                if (reply.Op == 'M')
+                if (reply.Op == ReplyOp.Moved)
                 {
                     lastNamed = reply.Detail;
                     Follow(reply.Detail);

@@ -9,7 +9,7 @@ namespace Ticketing
         private readonly Action ended;
 
         internal Withdrawal(Request acquire, byte[] nonce, Action ended)
-            : base('R', Protocol.WithdrawalKeys(nonce))
+            : base(RequestKind.Release, Protocol.WithdrawalKeys(nonce))
         {
             this.acquire = acquire;
             this.ended = ended;
@@ -29,7 +29,7 @@ namespace Ticketing
     internal sealed class Probe : Request
     {
         internal Probe(byte[] nonce)
-            : base('R', Protocol.WithdrawalKeys(nonce))
+            : base(RequestKind.Release, Protocol.WithdrawalKeys(nonce))
         {
         }
 
@@ -48,7 +48,7 @@ namespace Ticketing
 
         protected override void Ended(End end, Reply reply)
         {
-            IsRefused = end == End.Answered && reply.Op != 'R' && !reply.IsUndecided;
+            IsRefused = end == End.Answered && reply.Op != ReplyOp.Released && !reply.IsUndecided;
             IsAnswered = true;
         }
     }
