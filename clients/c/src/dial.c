@@ -51,7 +51,8 @@ static int open_socket(const struct addrinfo *address) {
 }
 
 void dial_begin(dial *dial, struct addrinfo *addresses) {
-    dial->addresses = dial->next_address = addresses;
+    dial->addresses = addresses;
+    dial->next_address = addresses;
     dial->tried_count = 0;
     dial->next_at = 0;
 }
@@ -130,5 +131,6 @@ void dial_end(dial *dial) {
     if (dial->addresses != NULL) {
         freeaddrinfo(dial->addresses);
     }
-    dial->addresses = dial->next_address = NULL;
+    dial->addresses = NULL;
+    dial->next_address = NULL;
 }

@@ -20,7 +20,8 @@ static void ended(request *note, request_end end, const reply *reply) {
 
 request *note_before(connection *connection, request *acquire, int64_t now) {
     if (acquire->first == 0) {
-        acquire->first = *connection->first_last = microseconds_at_least(now, *connection->first_last + 1);
+        *connection->first_last = microseconds_at_least(now, *connection->first_last + 1);
+        acquire->first = *connection->first_last;
         return NULL;
     }
 
