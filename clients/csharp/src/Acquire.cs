@@ -432,8 +432,8 @@ namespace Ticketing
             internal override Request? MakeNote() => acquire.first == 0 ? null : acquire.router.Notes.Make(acquire.first);
 
             /// <summary>
-            /// Encodes the request with the remaining wait, rounded up to at least 1 s, because 0 would mean a single try without
-            /// queueing.
+            /// Encodes the request with the remaining wait. Unless the caller asked for a wait of 0, it is rounded up to at
+            /// least 1 s, because 0 means a single try without queueing.
             /// </summary>
             internal override int Frame(Span<byte> room, TimeSpan now)
             {

@@ -142,7 +142,7 @@ namespace Ticketing
         /// <summary>How long an attempt of a release may be unanswered before the next one is sent.</summary>
         internal static readonly TimeSpan ReleaseAttempt = TimeSpan.FromSeconds(2);
 
-        /// <summary>How long a release or withdrawal is retried in total, including in the background.</summary>
+        /// <summary>How long background retries last, counting the 5 s of quick retries that precede them.</summary>
         internal static readonly TimeSpan BackgroundRetryWindow = TimeSpan.FromSeconds(600);
 
         /// <summary>The pause between background retries of a release or withdrawal.</summary>
