@@ -7,6 +7,7 @@ import os
 import re
 import subprocess
 import sys
+import tarfile
 import tempfile
 from collections.abc import Iterator
 from pathlib import Path
@@ -62,16 +63,22 @@ def check_serialised(releases: Releases) -> Iterator[str]:
         yield from (f"{file} is missing" for file in files if not file.exists())
 
 
+def stored_cases(path: Path) -> set[str]:
+    with tarfile.open(path) as archive:
+        files = map(Path, archive.getnames())
+    return {file.parent.name for file in files if file.name == "fixture.json"}
+
+
 def check_state(releases: Releases) -> Iterator[str]:
     """A release has at least the cases of those before it."""
     cases = {"single-stopped"}
     for commit in releases:
-        folder = HOME / "state" / commit
-        found = {file.parent.name for file in folder.glob("*/fixture.json")}
+        archive = HOME / "state" / f"{commit}.tar.gz"
+        found = stored_cases(archive) if archive.exists() else set()
         if lacking := cases - found:
-            yield f"{folder} lacks {', '.join(sorted(lacking))}"
+            yield f"{archive} lacks {', '.join(sorted(lacking))}"
         cases |= found
-    written = {file.parents[1].name for file in HOME.glob("state/*/*/fixture.json")}
+    written = {file.name.removesuffix(".tar.gz") for file in HOME.glob("state/*.tar.gz")}
     for commit in sorted(written - releases.keys()):
         yield f"{TABLE} lacks {commit}, which has state directories"
 

@@ -2,6 +2,7 @@
 
 import os
 import shutil
+import tarfile
 import tempfile
 import unittest
 from pathlib import Path
@@ -17,6 +18,13 @@ def write(path: str | Path, text: str = "") -> None:
     Path(path).write_text(text)
 
 
+def write_state(commit: str, cases: list[str]) -> None:
+    (HOME / "state").mkdir(exist_ok=True)
+    with tarfile.open(HOME / "state" / f"{commit}.tar.gz", "w:gz") as archive:
+        for case in cases:
+            archive.addfile(tarfile.TarInfo(f"{case}/fixture.json"))
+
+
 def release(readme: str) -> str:
     """Makes a release with all its guards. A tree serves as its commit."""
     write(f"{RUST.home}/README.md", readme)
@@ -26,8 +34,7 @@ def release(readme: str) -> str:
     write(RUST_TESTS, " ".join(map(str, Path(RUST.pages).iterdir())))
     for pattern in SERIALISED:
         write(pattern.format(commit))
-    for case in ["single-stopped", "cluster-killed"]:
-        write(HOME / "state" / commit / case / "fixture.json")
+    write_state(commit, ["single-stopped", "cluster-killed"])
     return commit
 
 
@@ -74,8 +81,8 @@ class ReleasesTest(unittest.TestCase):
             self.expect(f"{pattern.format(self.new)} is missing")
 
     def test_a_missing_state_directory(self) -> None:
-        shutil.rmtree(HOME / "state" / self.new / "cluster-killed")
-        self.expect(f"{self.new} lacks cluster-killed")
+        write_state(self.new, ["single-stopped"])
+        self.expect(f"{self.new}.tar.gz lacks cluster-killed")
 
     def test_a_missing_row(self) -> None:
         del self.table[self.new]

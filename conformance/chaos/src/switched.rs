@@ -8,11 +8,11 @@ use crate::kept::LEASE_SECONDS;
 use std::fs;
 use std::path::Path;
 use std::time::Duration;
+use ticketing_test_servers::releases::{STORES_AT_STOP, unpack_state};
 use ticketing_test_servers::{Status, Storage};
 
 /// Its tokens are those of the year 2100, so the clock cannot hide that a server has lost them.
-const FIRST_FILES: &str =
-    concat!(env!("CARGO_MANIFEST_DIR"), "/../compatibility/state/672a9c0/single-stopped-ahead/0");
+const FIRST_CASE: &str = "single-stopped-ahead";
 /// The simulated disk logs this.
 pub(crate) const KILLED: &str = "power-cut: killed";
 /// A shorter wait for old leases is sat out, and the locks must be there after it.
@@ -67,10 +67,14 @@ impl Directory {
             self.storage().cut_power()?;
             self.storage().remove()?;
         }
-        let copy = |name| fs::copy(Path::new(FIRST_FILES).join(name), path.join(name)).map(drop);
+
+        let failed = |error| format!("the case {FIRST_CASE} of {STORES_AT_STOP}: {error}");
+        let unpacked = unpack_state(STORES_AT_STOP, FIRST_CASE).map_err(failed)?;
+        let first = unpacked.path().join(FIRST_CASE).join("0");
+        let copy = |name| fs::copy(first.join(name), path.join(name)).map(drop);
         let copied = fs::create_dir(&path)
             .and_then(|()| ["lock", "locks", "state"].into_iter().try_for_each(copy));
-        copied.map_err(|error| format!("{FIRST_FILES}: {error}"))
+        copied.map_err(failed)
     }
 
     pub(crate) fn storage(&self) -> &Storage {

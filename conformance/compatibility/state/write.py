@@ -5,6 +5,7 @@
 SERVER is that commit's program, linked with glibc. libfaketime has to be installed.
 """
 
+import io
 import json
 import multiprocessing
 import os
@@ -13,6 +14,7 @@ import signal
 import socket
 import subprocess
 import sys
+import tarfile
 import tempfile
 import time
 from collections.abc import Iterator
@@ -177,32 +179,40 @@ def run(server: str, case: Case, home: Path) -> dict[str, Any]:
     return {"identity": identity, "lease_seconds": case.lease_seconds, **locks}
 
 
-def copy(home: Path, target: Path) -> dict[str, int]:
-    """Copies the files without the zeros at their ends. Returns the sizes of those with some."""
-    zeros = {}
-    for file in sorted(home.glob("*/*")):
-        name, content = file.relative_to(home), file.read_bytes()
-        if content.endswith(b"\0"):
-            zeros[str(name)], content = len(content), content.rstrip(b"\0")
-        (target / name).parent.mkdir(exist_ok=True)
-        (target / name).write_bytes(content)
-    return zeros
+def stored_files(home: Path, record: dict[str, Any]) -> dict[str, bytes]:
+    """Returns the files without the zeros at their ends, and a record that has their full sizes."""
+    files = {str(file.relative_to(home)): file.read_bytes() for file in sorted(home.glob("*/*"))}
+    zeros = {name: len(content) for name, content in files.items() if content.endswith(b"\0")}
+    text = json.dumps(record | {"zeros": zeros}, indent=2, ensure_ascii=False) + "\n"
+
+    trimmed = {name: content.rstrip(b"\0") for name, content in files.items()}
+    return trimmed | {"fixture.json": text.encode()}
+
+
+def pack(files: dict[str, bytes], path: Path) -> None:
+    with tarfile.open(path, "x:gz") as archive:
+        for name, content in sorted(files.items()):
+            entry = tarfile.TarInfo(name)
+            entry.size = len(content)
+            archive.addfile(entry, io.BytesIO(content))
 
 
 def main() -> None:
     if len(sys.argv) != 3:
         sys.exit(__doc__)
-    commit, server = sys.argv[1], os.path.abspath(sys.argv[2])
-    root = Path(__file__).parent / commit
-    if root.exists():
-        sys.exit(f"{root} exists: what a release has written is never replaced")
+    archive = Path(__file__).with_name(f"{sys.argv[1]}.tar.gz")
+    server = os.path.abspath(sys.argv[2])
+    if archive.exists():
+        sys.exit(f"{archive} exists: what a release has written is never replaced")
+
+    files = {}
     for name, case in CASES.items():
         with tempfile.TemporaryDirectory() as home:
             record = run(server, case, Path(home))
-            (root / name).mkdir(parents=True)
-            record["zeros"] = copy(Path(home), root / name)
-        text = json.dumps(record, indent=2, ensure_ascii=False)
-        (root / name / "fixture.json").write_text(text + "\n", encoding="utf-8")
+            for path, content in stored_files(Path(home), record).items():
+                files[f"{name}/{path}"] = content
+
+    pack(files, archive)
 
 
 if __name__ == "__main__":

@@ -1,7 +1,14 @@
-//! The commits of the releases, from `conformance/compatibility/releases.txt`.
+//! The commits of the releases and their state directories, from `conformance/compatibility`.
 //!
 //! A release has a constant here only if tests must treat it differently from the one before.
 
+use flate2::read::GzDecoder;
+use std::fs::File;
+use std::io;
+use tempfile::TempDir;
+
+const ARCHIVES: &str =
+    concat!(env!("CARGO_MANIFEST_DIR"), "/../../conformance/compatibility/state");
 const TABLE: &str = include_str!("../../../conformance/compatibility/releases.txt");
 
 /// The oldest release. It stores no locks, and knows only version 1 of the cluster protocol.
@@ -36,4 +43,20 @@ pub fn has_durable_log(release: &str) -> bool {
 /// Whether a release's single server can be durable.
 pub fn has_durable_single(release: &str) -> bool {
     since(DURABLE_SINGLE).any(|commit| commit == release)
+}
+
+/// Unpacks the files that a release has stored for one case, such as `single-stopped`. They are in
+/// a folder with the name of that case, inside the returned directory.
+pub fn unpack_state(release: &str, case: &str) -> io::Result<TempDir> {
+    let file = File::open(format!("{ARCHIVES}/{release}.tar.gz"))?;
+    let mut archive = tar::Archive::new(GzDecoder::new(file));
+
+    let directory = tempfile::tempdir()?;
+    for entry in archive.entries()? {
+        let mut entry = entry?;
+        if entry.path()?.starts_with(case) {
+            entry.unpack_in(&directory)?;
+        }
+    }
+    Ok(directory)
 }

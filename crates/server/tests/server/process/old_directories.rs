@@ -17,6 +17,9 @@ use ticketing_wire_codec::{ErrorCode, Reply, Token};
 pub(super) struct Fixture {
     #[serde(skip)]
     path: PathBuf,
+    /// Keeps the files at `path` from being deleted.
+    #[serde(skip)]
+    _unpacked: Option<TempDir>,
     pub(super) identity: BTreeMap<String, String>,
     lease_seconds: u8,
     held: Vec<Grant>,
@@ -42,11 +45,14 @@ impl Grant {
 
 impl Fixture {
     pub(super) fn read(commit: &str, name: &str) -> Self {
-        let root =
-            Path::new(env!("CARGO_MANIFEST_DIR")).join("../../conformance/compatibility/state");
-        let path = root.join(commit).join(name);
+        let unpacked = releases::unpack_state(commit, name).expect("the release's archive");
+        let path = unpacked.path().join(name);
         let record = fs::read(path.join("fixture.json")).expect("a fixture");
-        Self { path, ..serde_json::from_slice(&record).expect("a valid record") }
+        Self {
+            path,
+            _unpacked: Some(unpacked),
+            ..serde_json::from_slice(&record).expect("a valid record")
+        }
     }
 
     pub(super) fn last_token(&self) -> Token {
