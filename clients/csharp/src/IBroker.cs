@@ -28,10 +28,13 @@ namespace Ticketing
             IEnumerable<string> keys, AcquireOptions options, Func<ITicket, Task> work, CancellationToken cancellationToken = default)
         {
             ITicket ticket = await AcquireSetAsync(keys, options, cancellationToken).ConfigureAwait(false);
-            // Check only real tickets, which a wrapper around a broker returns. A fake ticket may be expired on purpose, to test
-            // LeaseEnded.
-            (ticket as Ticket)?.RefuseIfLate();
+            if (ticket is Ticket real)
+            {
+                await real.Hold(work).ConfigureAwait(false);
+                return;
+            }
 
+            // A fake ticket may be expired on purpose, to test LeaseEnded, so its lease isn't checked before the work.
             await using (ticket.ConfigureAwait(false))
             {
                 await work(ticket).ConfigureAwait(false);

@@ -28,6 +28,20 @@ namespace Ticketing.Tests
             Assert.That(late.IsReleased);
         }
 
+        [Test]
+        public async Task AWrapperReportsALateReleaseInsideTheWork()
+        {
+            Broker real = Connect(Serve(ScriptedServer.GrantAll()).Address);
+            Ticket held = await real.AcquireAsync("order", new AcquireOptions(TimeSpan.FromSeconds(30), TimeSpan.FromSeconds(3)));
+            IBroker wrapper = new FakeBroker(() => held);
+
+            await Fails(ErrorCode.LeaseEnded, () => wrapper.WithLockAsync("order", Times, async ticket =>
+            {
+                await Task.Delay(ticket.Remaining + TimeSpan.FromMilliseconds(50));
+                await ticket.ReleaseAsync();
+            }));
+        }
+
         private static async Task<ulong> Ship(IBroker broker)
         {
             ulong token = 0;
