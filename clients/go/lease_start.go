@@ -83,7 +83,7 @@ func (s *session) watch() {
 		return
 	}
 	if isSilent {
-		s.suspect(readerDelayMax, suspicion{}) // After a pause of the program, the answer may be unread.
+		s.suspect(readerDelayMax, livenessCheck{}) // After a pause of the program, the answer may be unread.
 	}
 	interval := s.connection.broker.settings.timing.probe
 	left := interval - now.Sub(s.notGrantedAt(first))

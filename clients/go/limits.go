@@ -79,7 +79,7 @@ type timing struct {
 	backgroundWindow time.Duration // How long either continues in all, if it was not confirmed in time.
 	backgroundPause  time.Duration // Between its further attempts.
 	silence          time.Duration // When a connection that owes an answer and receives nothing is suspected.
-	suspicion        time.Duration // How soon a suspected connection has to receive a byte.
+	livenessCheck    time.Duration // How soon a suspected connection has to receive a byte.
 	retryMin         time.Duration // First pause between attempts of one call. It doubles.
 	retryMax         time.Duration
 	closeDrain       time.Duration // How long Close waits for releases and withdrawals.
@@ -107,7 +107,7 @@ var timingDefault = timing{
 	backgroundWindow: 600 * time.Second,
 	backgroundPause:  time.Second,
 	silence:          2 * time.Second,
-	suspicion:        500 * time.Millisecond,
+	livenessCheck:    500 * time.Millisecond,
 	retryMin:         10 * time.Millisecond,
 	retryMax:         100 * time.Millisecond,
 	closeDrain:       5 * time.Second,

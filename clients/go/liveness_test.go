@@ -9,7 +9,7 @@ import (
 
 func suspicious() timing {
 	short := fast
-	short.silence, short.suspicion = 10*time.Millisecond, 10*time.Millisecond
+	short.silence, short.livenessCheck = 10*time.Millisecond, 10*time.Millisecond
 	return short
 }
 
@@ -28,7 +28,7 @@ func TestIdleConnectionIsClosedWithASilentOne(t *testing.T) {
 
 func TestSilenceCountsFromTheLastByteWhileAProbeIsUnanswered(t *testing.T) {
 	short := fast
-	short.probe, short.silence, short.suspicion = time.Millisecond, 300*time.Millisecond, time.Millisecond
+	short.probe, short.silence, short.livenessCheck = time.Millisecond, 300*time.Millisecond, time.Millisecond
 	broker, peer := leader(t, withTiming(short))
 	acquire(background, broker, "k", termsWeek)
 	peer.read()
@@ -39,7 +39,7 @@ func TestSilenceCountsFromTheLastByteWhileAProbeIsUnanswered(t *testing.T) {
 
 func TestFrozenLeaderIsLeftWhenAnotherNamesItself(t *testing.T) {
 	short := fast
-	short.suspicion = 10 * time.Millisecond
+	short.livenessCheck = 10 * time.Millisecond
 	broker, _, peers := cluster(t, 3, withTiming(short))
 	setLeader(t, broker, peers[0], 0)
 	idle := broker.router.connections[2].current.Load()
@@ -62,16 +62,16 @@ func TestAnswerEndsASuspicion(t *testing.T) {
 		probe := nextProbe(t, peers[0])
 		s := broker.router.connections[0].current.Load()
 		s.mu.Lock()
-		doubt := suspicion{readCount: s.readCount, due: time.Now().Add(-time.Hour)}
+		check := livenessCheck{readCount: s.readCount, due: time.Now().Add(-time.Hour)}
 		s.mu.Unlock()
-		if s.isConfirmed(doubt) {
-			t.Fatal("a late timer has confirmed the suspicion")
+		if s.isConfirmed(check) {
+			t.Fatal("a late timer has failed the liveness check")
 		}
-		if doubt.isExtended = true; !s.isConfirmed(doubt) {
-			t.Fatal("silence has not confirmed the suspicion")
+		if check.isExtended = true; !s.isConfirmed(check) {
+			t.Fatal("silence has not failed the liveness check")
 		}
 		peers[0].reply(wire.Reply{Op: op, ID: probe.ID, Slot: 1})
-		eventually(t, "the suspicion ends", func() bool { return !s.isConfirmed(doubt) })
+		eventually(t, "the liveness check ends", func() bool { return !s.isConfirmed(check) })
 		if s.closeIfSilent(time.Now()); s.closedAsSilent.Load() == trusted {
 			t.Errorf("after %c, closed with another connection: %v", op, !trusted)
 		}
@@ -80,7 +80,7 @@ func TestAnswerEndsASuspicion(t *testing.T) {
 
 func TestSilenceIsNamedAsTheCause(t *testing.T) {
 	short := fast
-	short.probe, short.silence, short.suspicion, short.immediateFind = time.Millisecond, time.Millisecond, 500*time.Millisecond, 400*time.Millisecond
+	short.probe, short.silence, short.livenessCheck, short.immediateFind = time.Millisecond, time.Millisecond, 500*time.Millisecond, 400*time.Millisecond
 	s, broker, peers := pair(t, withTiming(short))
 	done := acquire(background, broker, "k", AcquireOptions{Lease: time.Second})
 	request := next(t, arrivals(peers[:]...))

@@ -107,7 +107,7 @@ var fast = timing{
 	backoffMin: time.Millisecond, backoffMax: 8 * time.Millisecond, sessionLong: time.Hour,
 	immediateFind: testTimeout, answerGrace: testTimeout, tokenCheck: testTimeout, probe: testTimeout,
 	releaseWindow: testTimeout, releaseAttempt: testTimeout,
-	backgroundWindow: testTimeout, backgroundPause: testTimeout, silence: testTimeout, suspicion: testTimeout, stallGrace: testTimeout,
+	backgroundWindow: testTimeout, backgroundPause: testTimeout, silence: testTimeout, livenessCheck: testTimeout, stallGrace: testTimeout,
 	taken: testTimeout, outage: testTimeout, warningPause: testTimeout,
 	retryMin: time.Millisecond, retryMax: time.Millisecond,
 	closeDrain: 0, // Some tests leave calls pending.
