@@ -12,22 +12,24 @@ import (
 	"ticketing.example/ticketing-client/internal/wire"
 )
 
-// Broker is a client of one server or cluster. It keeps connections open in the background and
-// reconnects until it is closed. It is safe for concurrent use. Share one in the whole process, and
-// close it before the program ends: otherwise releases in the background are lost, and their locks stay
-// held until their leases end. os.Exit and log.Fatal skip a deferred Close.
+// Broker acquires locks from one server or cluster. Create it with [FromEnv], [FromURL], [Open] or
+// [OpenCluster]. It connects and reconnects in the background and is safe for concurrent use, so one broker is
+// enough for the whole process.
+//
+// Call [Broker.Close] before the program exits. Otherwise background releases can be lost, which leaves their
+// keys locked until the leases expire. Remember that os.Exit and log.Fatal skip a deferred Close.
 type Broker struct {
 	settings          *settings
 	router            *router
 	hintClock         hintClock
 	warnings          warningGate
-	calls             atomic.Int64 // Acquires whose caller waits.
+	calls             atomic.Int64 // How many calls of Acquire and AcquireSet are in progress.
 	retained          atomic.Int64 // Abandoned acquires that an older server may keep in its queue.
 	backgroundRetries atomic.Int32 // Releases and withdrawals that continue after their deadline.
 
 	closing   chan struct{}   // Closed when Close begins.
 	closed    chan struct{}   // Closed when Close returns.
-	open      context.Context // Ends when Close begins, and with it all renewals.
+	open      context.Context // Cancelled when Close begins, which stops all renewals.
 	endOpen   context.CancelFunc
 	terminate context.CancelFunc
 	ended     context.Context // Ends when releases and withdrawals must stop and connections close.
@@ -111,21 +113,25 @@ func (b *Broker) start() {
 	}
 }
 
-// isStarting returns whether a connection's first attempt is under way and has not taken long yet.
+// isStarting reports whether the broker was only just created and is still making its first attempt to connect
+// to some address.
 func (b *Broker) isStarting() bool {
 	isFirstAttempt := func(c *connection) bool { return c.current.Load() == nil && c.lastFailure.Load() == nil }
 	return time.Since(b.hintClock.origin) < b.settings.timing.firstAttempt &&
 		slices.ContainsFunc(b.router.connections, isFirstAttempt)
 }
 
-// Domain returns the fencing domain of this broker's tokens.
+// Domain returns the fencing [Domain] of the server or cluster that this broker connects to.
 func (b *Broker) Domain() Domain { return b.settings.domain }
 
 // String returns the addresses, for logs. It never shows the token.
 func (b *Broker) String() string { return "broker for " + strings.Join(b.settings.addresses, ",") }
 
-// Ready waits until a connection is usable. If ctx ends first, the error matches ErrNotConnected, or
-// ErrUnauthorized if the server refused the token. It also matches the context's error and its cause.
+// Ready waits until the broker has connected to a server and authenticated. Calling it is optional, but lets you
+// check your settings at start-up. It has no timeout of its own, so give ctx a deadline.
+//
+// If ctx ends first, the error matches [ErrNotConnected], or [ErrUnauthorized] if the server refused the client
+// token. It also matches the context's error and cause. A closed broker returns [ErrClosed].
 func (b *Broker) Ready(ctx context.Context) error {
 	for {
 		session, usable := b.router.choose(nil)
@@ -145,11 +151,12 @@ func (b *Broker) Ready(ctx context.Context) error {
 	}
 }
 
-// Close refuses new acquires and ends pending ones at once, with ErrClosed, or with ErrIndeterminate
-// if they may have reached the server. Then it waits up to 5 s until no withdrawal and no release is
-// pending. Releases that begin meanwhile are carried out too. Close returns when all connections and
-// goroutines have ended, and after 6 s even if a listener blocks one. Later calls wait until the first
-// one has returned. The error is always nil.
+// Close shuts the broker down and always returns nil. Release your tickets first, because Close stops renewing
+// their leases but does not release them.
+//
+// Pending acquires fail at once with [ErrClosed], or with [ErrIndeterminate] if they may have reached the
+// server. Close then waits up to 5 s for withdrawals and releases, including those that begin meanwhile, and up
+// to 1 s more for the broker's goroutines to end. Further calls of Close wait for the first one.
 func (b *Broker) Close() error {
 	b.mu.Lock()
 	first := !b.isClosing
@@ -182,9 +189,9 @@ func (b *Broker) Close() error {
 	return nil
 }
 
-// enterCall counts a call of Acquire. exitCall must follow, even after an error.
+// enterCall counts an acquire as pending. The caller must call exitCall later, even if enterCall fails.
 func (b *Broker) enterCall() error {
-	// Count first: Close either sees this call or has closed the channel before.
+	// Count the call before checking for Close, so that either Close waits for the call or the call sees Close.
 	calls := b.calls.Add(1)
 	switch {
 	case b.closingBegun():
@@ -203,7 +210,7 @@ func (b *Broker) exitCall() {
 	}
 }
 
-// retain counts an abandoned acquire towards the pending limit until it is forgotten.
+// retain counts an abandoned acquire towards the pending limit until forget is called for it.
 func (b *Broker) retain(r *request) {
 	r.isRetained = true
 	b.retained.Add(1)
@@ -216,8 +223,8 @@ func (b *Broker) forget(r *request) {
 	}
 }
 
-// enterRelease counts a pending release or withdrawal. It returns false if Close does not wait for it
-// any more.
+// enterRelease counts a release or withdrawal as pending, so that Close waits for it. It returns false, and
+// counts nothing, if Close has already stopped waiting.
 func (b *Broker) enterRelease() bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -235,7 +242,7 @@ func (b *Broker) exitRelease() {
 	b.checkDrained()
 }
 
-// checkDrained ends the wait of Close if nothing is pending. The caller holds the mutex.
+// checkDrained wakes Close if nothing is pending any more. The caller holds the mutex.
 func (b *Broker) checkDrained() {
 	if b.isClosing && !b.isDrained && b.pending == 0 && b.calls.Load() == 0 {
 		b.isDrained = true
@@ -243,7 +250,7 @@ func (b *Broker) checkDrained() {
 	}
 }
 
-// voters returns the number of slots, 0 in single mode.
+// voters returns the number of nodes in the cluster, or 0 for a single server.
 func (b *Broker) voters() int {
 	if b.settings.domain.cluster {
 		return len(b.router.connections)

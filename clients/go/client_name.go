@@ -12,7 +12,7 @@ import (
 
 const (
 	variableClientName source = "TICKETING_CLIENT_NAME"
-	// clientNameOff is the setting with which no name is sent.
+	// clientNameOff is the value that tells the broker not to send a name.
 	clientNameOff = "off"
 )
 
@@ -26,19 +26,20 @@ func WithClientName(name string) Option {
 	}
 }
 
-// clientNameOfProcess returns the name of a broker that has no option for it.
+// clientNameOfProcess returns the client name to use when WithClientName wasn't passed.
 func clientNameOfProcess() (string, error) {
 	if text, isSet := os.LookupEnv(string(variableClientName)); isSet {
 		return variableClientName.parseClientName(text)
 	}
-	// A sandbox may hide either, and that part is then empty. os.Args[0] could be a secret argument,
-	// because programs shift os.Args.
+	// If a sandbox hides the host name or the executable's path, that part of the name becomes "-". Don't use
+	// os.Args[0]: some programs shift os.Args, so it could be a secret argument.
 	host, _ := os.Hostname()
 	path, _ := os.Executable()
 	return defaultClientName(host, os.Getpid(), path), nil
 }
 
-// parseClientName never quotes the text, because it may be a token in the wrong place.
+// parseClientName cleans and validates a client name. Its error doesn't quote the text, which could be a
+// misplaced client token.
 func (s source) parseClientName(text string) (string, error) {
 	name := cleaned(text)
 	if name == "" || len(name) > wire.ClientNameSizeBytesMax || !utf8.ValidString(name) || strings.Contains(name, "://") {
@@ -57,7 +58,7 @@ func defaultClientName(host string, pid int, path string) string {
 	return truncated(name, wire.ClientNameSizeBytesMax)
 }
 
-// truncated replaces invalid UTF-8, and returns the whole characters that fit into sizeBytes.
+// truncated replaces invalid UTF-8 in text, and cuts it to at most sizeBytes without splitting a character.
 func truncated(text string, sizeBytes int) string {
 	text = strings.ToValidUTF8(text, string(utf8.RuneError))
 	return strings.ToValidUTF8(text[:min(len(text), sizeBytes)], "")

@@ -14,18 +14,19 @@ import (
 	"ticketing.example/ticketing-client/internal/wire"
 )
 
-// connection is one address: it dials, authenticates, and reconnects with back-off until the broker closes.
+// connection keeps a session open to one address. It dials, authenticates, and reconnects with back-off until
+// the broker closes.
 type connection struct {
 	broker     *Broker
 	address    string
 	dialer     dialer
-	position   int32 // Among the router's connections.
+	position   int32 // The index in router.connections.
 	identity   wire.Identity
 	current    atomic.Pointer[session] // Nil if the connection is not usable.
-	leaderHint chan struct{}           // Gets a value when the node is named as the leader.
+	leaderHint chan struct{}           // Signalled when this node may be the leader, to shorten the back-off.
 
 	lastFailure     atomic.Pointer[error]
-	awaitsFirstByte atomic.Bool // Of the hello, without TLS.
+	awaitsFirstByte atomic.Bool // True while a connection without TLS is waiting for the server's hello to begin.
 }
 
 const noHelloHint = "the server may expect TLS, or a proxy may wait for the client's first byte; " +
@@ -44,7 +45,7 @@ func (c *connection) trouble() error {
 		return errors.New("no hello yet: " + noHelloHint + "; " + stillConnectingHint)
 	case before == nil:
 		return errors.New("no answer yet; " + stillConnectingHint)
-	case c.awaitsFirstByte.Load() && !errors.Is(*before, wire.ErrNoVerdict): // A full server has sent its hello before.
+	case c.awaitsFirstByte.Load() && !errors.Is(*before, wire.ErrNoVerdict): // ErrNoVerdict shows that this server does send hellos.
 		now = errors.New("no hello yet: " + noHelloHint)
 	default:
 		return *before
@@ -80,15 +81,15 @@ func (c *connection) run(ctx context.Context) {
 // backoffMin. It returns false as soon as the context ends.
 func (c *connection) rest(ctx context.Context, pause time.Duration) bool {
 	select {
-	case <-c.leaderHint: // It came before the pause.
+	case <-c.leaderHint: // Discard a hint that arrived before the pause.
 	default:
 	}
 	least := min(pause, c.broker.settings.timing.backoffMin)
 	return wait(ctx, least, nil) && wait(ctx, pause-least, c.leaderHint)
 }
 
-// wait returns after the duration or when a value arrives. It returns false as soon as the context
-// ends.
+// wait sleeps until the duration has passed or early is signalled, and returns true. If ctx ends first, it
+// returns false.
 func wait(ctx context.Context, duration time.Duration, early <-chan struct{}) bool {
 	timer := time.NewTimer(duration)
 	defer timer.Stop()
@@ -118,8 +119,8 @@ type backoff struct {
 
 func newBackoff(t *timing) backoff { return backoff{t, t.backoffMin} }
 
-// next returns a random time between half of the pause and the whole, so that the clients of a
-// restarted server do not all come back together.
+// next returns a random delay of 50 to 100 % of the current back-off, so that the clients of a restarted server
+// don't all reconnect at once.
 func (b *backoff) next() time.Duration {
 	length := b.length
 	b.length = min(2*b.length, b.timing.backoffMax)
@@ -189,7 +190,7 @@ func (c *connection) handshake(conn net.Conn) (nonce wire.Nonce, err error) {
 	return nonce, c.claim(slot, true) // Another connection may have got the slot meanwhile.
 }
 
-// greeting is a socket during its handshake. It notes when the first byte has come.
+// greeting wraps a socket during the handshake, to record whether the server has sent anything yet.
 type greeting struct {
 	net.Conn
 	awaitsFirstByte *atomic.Bool

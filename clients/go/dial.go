@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// network is how connections reach their servers. Tests have their own.
+// network holds the functions that resolve host names and open sockets, so that tests can replace them.
 type network struct {
 	lookUp func(ctx context.Context, host string) ([]string, error)
 	dial   func(ctx context.Context, network, address string) (net.Conn, error)
@@ -27,12 +27,12 @@ var networkDefault = network{
 	dial: new(net.Dialer).DialContext,
 }
 
-// dialer opens the TCP connections of one connection. A net.Dialer has one time limit for the lookup and all
-// addresses, and tries those of one family one after the other.
+// dialer opens TCP connections to one host and port. A plain net.Dialer isn't enough, because it shares one
+// timeout between the DNS lookup and all addresses, and tries the addresses of an IP family one at a time.
 type dialer struct {
 	settings    *settings
 	host, port  string
-	lookup      chan lookupResult // Of the lookup under way. Nil if there is none.
+	lookup      chan lookupResult // Receives the result of the pending DNS lookup. Nil if there is none.
 	isLookingUp atomic.Bool
 }
 
@@ -57,8 +57,8 @@ func (d *dialer) dial(ctx context.Context) (net.Conn, error) {
 	return d.connectToAny(ctx, addresses[:min(len(addresses), addressCountMax)])
 }
 
-// lookUp goes on waiting for a lookup that has outlasted an earlier call, because the system's resolver
-// cannot be cancelled.
+// lookUp resolves the host name. If an earlier call timed out, it waits for that call's lookup instead of
+// starting another, because the system's resolver cannot be cancelled.
 func (d *dialer) lookUp(ctx context.Context) ([]string, error) {
 	if d.lookup == nil {
 		d.lookup = make(chan lookupResult, 1)
@@ -85,8 +85,8 @@ func (d *dialer) lookUp(ctx context.Context) ([]string, error) {
 	}
 }
 
-// connectToAny returns the connection to the first address that accepts one. Each attempt begins a
-// while after the one before, or as soon as one fails.
+// connectToAny races connections to the addresses, and returns the first that succeeds. It starts the next
+// attempt after timing.nextAddress, or as soon as an attempt fails.
 func (d *dialer) connectToAny(ctx context.Context, untried []string) (net.Conn, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	results, running := make(chan dialResult), 0

@@ -14,19 +14,19 @@
 //
 // # Fencing
 //
-// A lease can end while the holder is paused. Pass Ticket.Token with every write to the protected
-// resource. The resource must refuse any token below the highest it has seen, in the same
-// transaction as the write. Do not use the lock after Ticket.ValidBefore: Ticket.Context returns a
-// context that ends then.
+// If your process is paused, its lease can end and another client can get the lock. To protect your data, send
+// [Ticket.Token] with every write. The database must refuse any token below the highest it has seen, in the same
+// transaction as the write. Run your work with [Ticket.Context] to stop it when the lease ends.
 //
 // # Errors
 //
-// Every error matches one of the Err variables with errors.Is. They say what is known about the
-// lock. After ErrIndeterminate, the server may have granted the lock: do not enter the critical
-// section. IsRetryable says whether another acquire is safe and may succeed.
+// Use errors.Is to compare an error with the Err variables. The usual one is [ErrTimeout], which means that the
+// lock wasn't granted in time. Don't start the work after any error from an acquire, including
+// [ErrIndeterminate]. [IsRetryable] tells you whether another acquire is safe and may succeed.
 //
 // # Time
 //
-// Deadlines use Go's monotonic clock. On Linux, it stops while the machine is suspended, but the
-// lease on the server does not. Fencing tokens protect the resource in this case.
+// Leases are measured on Go's monotonic clock, which on some systems stops while the machine is suspended. The
+// client detects a suspension by comparing that clock with the wall clock, and deducts the missing time from the
+// lease. Setting the system's clock forward therefore shortens a lease too.
 package ticketing

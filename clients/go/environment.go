@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// The variables of the command line.
+// The environment variables that configure a connection. The ticketing command reads them too.
 const (
 	variableURL         source = "TICKETING_URL"
 	variableAddresses   source = "TICKETING_ADDRESSES"
@@ -49,7 +49,7 @@ func (e environment) target() (target, error) {
 	return t, nil
 }
 
-// withoutURL returns what the other variables say.
+// withoutURL returns the connection settings from the environment variables other than TICKETING_URL.
 func (e environment) withoutURL() (t target, err error) {
 	read := func(name source, clean func(string) string) string {
 		text, isSet := e(string(name))
@@ -97,7 +97,8 @@ func (e environment) withoutURL() (t target, err error) {
 	return t, err
 }
 
-// contradiction returns a variable that contradicts the URL t, if there is one.
+// contradiction compares the URL's settings, t, with those given in other environment variables. It returns the
+// name of the first variable that conflicts with the URL, or "" if none does.
 func (t target) contradiction(given target) source {
 	hasTLS := t.tls != tlsOff
 	switch {
@@ -125,7 +126,7 @@ func sorted[T cmp.Ordered](values []T) []T {
 	return values
 }
 
-// either returns the first value that is set.
+// either returns first, or second if first is the zero value.
 func either[T comparable](first, second T) T {
 	var unset T
 	if first == unset {
@@ -134,5 +135,5 @@ func either[T comparable](first, second T) T {
 	return first
 }
 
-// differ returns whether both values are set, and not the same.
+// differ reports whether the values are different and neither is the zero value.
 func differ[T comparable](one, other T) bool { return either(one, other) != either(other, one) }

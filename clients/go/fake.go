@@ -8,8 +8,8 @@ import (
 	"time"
 )
 
-// Acquirer is what code needs of a Broker to take locks. A test can give such code a fake, which makes
-// its tickets with FakeTicket. The package ticketingtest starts a real server instead.
+// Acquirer contains the methods of [Broker] that acquire locks. If your code accepts an Acquirer, a test can
+// pass it a fake that returns tickets from [FakeTicket]. To test with a real server, use package ticketingtest.
 type Acquirer interface {
 	Acquire(ctx context.Context, key string, options AcquireOptions) (*Ticket, error)
 	AcquireSet(ctx context.Context, keys []string, options AcquireOptions) (*Ticket, error)
@@ -17,21 +17,22 @@ type Acquirer interface {
 
 var _ Acquirer = (*Broker)(nil)
 
-// fakeLeaseDefault outlasts a test.
+// fakeLeaseDefault is long enough that a fake ticket won't expire during a test.
 const fakeLeaseDefault = time.Hour
 
-// FakeGrant describes a ticket that no server has granted.
+// FakeGrant describes the ticket that [FakeTicket] returns. All fields are optional.
 type FakeGrant struct {
-	// Keys are the keys, in any order.
+	// Keys are the ticket's keys, in any order.
 	Keys []string
 	// Token is the fencing token.
 	Token uint64
-	// Cluster is the fingerprint of the token's domain. Nil is a single server.
+	// Cluster is the fingerprint that the ticket's Domain reports. Leave it nil to imitate a single server.
 	Cluster *Fingerprint
-	// Lease is the time from now until ValidBefore. 0 means an hour. A negative lease has ended.
+	// Lease is how long the ticket is valid, starting now. The default, 0, means an hour. Use a negative value
+	// for a lease that has already ended.
 	Lease time.Duration
-	// Release gives the result of Ticket.Release, and Ticket.Abandon calls it too. It is not called again
-	// after it has returned nil or ErrNotHeld. Without it, a release succeeds.
+	// Release is called by [Ticket.Release], which returns its result, and by [Ticket.Abandon]. It is not called
+	// again once it has returned nil or [ErrNotHeld]. If you leave the field nil, releases succeed.
 	Release func(ctx context.Context) error
 }
 
@@ -45,7 +46,7 @@ func FakeTicket(grant FakeGrant) *Ticket {
 	return t
 }
 
-// fake takes the place of a ticket's broker. That of the zero Ticket is nil.
+// fake stands in for the broker of a FakeTicket. The zero Ticket has neither a broker nor a fake.
 type fake struct {
 	domain    Domain
 	onRelease func(context.Context) error

@@ -5,15 +5,16 @@ import (
 	"time"
 )
 
-// The clock of a testing/synctest bubble advances only while no goroutine of the bubble waits for a
-// socket, and the runtime ends a program that uses a channel of the bubble from outside.
+// A real broker doesn't work well with testing/synctest. A bubble's clock cannot advance while one of its
+// goroutines is waiting for a socket, and using a bubble's channel from outside crashes the program.
 
 const fakeTimeRemedy = "test with a fake ticketing.Acquirer and ticketing.FakeTicket, or without synctest"
 
-// isFakeTime returns whether time.Now was called in a bubble, where it gives no monotonic reading.
+// isFakeTime reports whether now was read in a synctest bubble, where time.Now has no monotonic reading.
 func isFakeTime(now time.Time) bool { return now == now.Round(0) }
 
-// warnOfFakeTime is for a new broker. Calls that need no timer work in its bubble, so it is not refused.
+// warnOfFakeTime logs a warning if a broker is being created in a synctest bubble. This is not an error, because
+// calls that need no timer still work there.
 func warnOfFakeTime(now time.Time) {
 	if isFakeTime(now) {
 		slog.Warn("ticketing: a broker stops the clock of its testing/synctest bubble while it is connected, " +
@@ -21,7 +22,7 @@ func warnOfFakeTime(now time.Time) {
 	}
 }
 
-// checkSameClock refuses a call from a bubble to a broker that was opened outside.
+// checkSameClock returns an error if code in a synctest bubble calls a broker that was opened outside it.
 func checkSameClock(opened, now time.Time) error {
 	if isFakeTime(now) && !isFakeTime(opened) {
 		return invalidf("the call is in a testing/synctest bubble, and its broker is not; %s", fakeTimeRemedy)

@@ -18,7 +18,8 @@ var (
 	generatedToken = regexp.MustCompile(`^[0-9A-Fa-f]{64}$`)
 )
 
-// readStart works for a pipe or a device too, which has no size. Its error never shows a misplaced secret.
+// readStart reads up to sizeBytesMax bytes from a file, pipe or device. If the path looks like a misplaced
+// secret, the error hides it.
 func readStart(path string, sizeBytesMax int64) ([]byte, error) {
 	file, err := os.Open(path)
 	if pathError, ok := err.(*os.PathError); ok {

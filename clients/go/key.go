@@ -8,20 +8,20 @@ import (
 )
 
 const (
-	// nameKeySizeBytesMax leaves room for the suffix of a minimum hold's key.
+	// nameKeySizeBytesMax leaves room in a key for an adapter's suffix, such as "#min".
 	nameKeySizeBytesMax = 124
-	// nameHeadSizeBytesMax is how much of a longer name stays readable before its hash.
+	// nameHeadSizeBytesMax is how many bytes of an overlong name are kept in front of its hash.
 	nameHeadSizeBytesMax = nameKeySizeBytesMax - len("#") - 2*sha256.Size
 )
 
 var nameEscapes = strings.NewReplacer(" ", "%20", "\n", "%0A", "\r", "%0D", "%", "%25", "#", "%23")
 
-// KeyForName returns a valid key for a name that comes from data, such as a path or a URL. All Ticketing
-// adapters use this rule: space, LF, CR, % and # are percent-encoded, and a result above 124 bytes is cut
-// and ends with # and its SHA-256. If the name is empty or not UTF-8, the error is ErrInvalidInput.
+// KeyForName returns a valid key for a name that comes from data, such as a path or a URL. It percent-encodes
+// space, LF, CR, % and #. If the result is longer than 124 bytes, its end is replaced with # and a SHA-256 hash.
+// A name that is empty or not UTF-8 fails with [ErrInvalidInput].
 //
-// It also changes some valid keys, such as those with %. So all programs that lock a key must adopt it
-// together, or they no longer exclude each other.
+// KeyForName also changes some valid keys, such as those that contain %. All programs that share a key must
+// therefore adopt it together, or they will lock different keys.
 func KeyForName(name string) (string, error) {
 	key := nameEscapes.Replace(name)
 	if key == "" || !utf8.ValidString(key) {

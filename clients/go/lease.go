@@ -7,9 +7,9 @@ import (
 
 // lease is the time for which a holder may rely on its lock.
 type lease struct {
-	from   time.Time // The lock was granted after it. It has a reading of both clocks.
+	from   time.Time // A lower bound for the lease's start, with both a monotonic and a wall clock reading.
 	length time.Duration
-	lost   atomic.Int64 // Nanoseconds for which the machine has been suspended since then.
+	lost   atomic.Int64 // How many nanoseconds of the lease the machine has spent suspended.
 }
 
 func readClocks() (monotonic, wall time.Time) {
@@ -17,8 +17,9 @@ func readClocks() (monotonic, wall time.Time) {
 	return now, now.Round(0)
 }
 
-// end returns the end on the monotonic clock. That clock stands still while the machine is suspended,
-// and the server's does not. So the end can move earlier, but never later.
+// end returns when the lease ends on the monotonic clock. That clock may stop while the machine is suspended, so
+// end deducts any time that only the wall clock has counted. The deduction doesn't shrink if the wall clock is
+// set back later.
 func (l *lease) end(monotonic, wall time.Time) time.Time {
 	unseen := wall.Sub(l.from) - monotonic.Sub(l.from)
 	for {

@@ -6,11 +6,13 @@ import (
 	"ticketing.example/ticketing-client/internal/wire"
 )
 
-// The client does not see when the server grants a lock. But the server sends the answers of a
-// connection in the order in which it decided them. So a lock was granted after the client sent any
-// request that was answered before the grant. The lease counts from the latest such time.
+// The client cannot see when the server grants a lock, so it counts the lease from a lower bound. On each
+// connection, the server sends replies in the order in which it decided them. If another request is answered
+// before the grant arrives, the lock must have been granted after that request was sent. The latest such send
+// time is the lower bound.
 
-// proves returns whether the server sends such an answer in the order of its decisions.
+// proves reports whether replies with this opcode arrive in the order of the server's decisions, and so give a
+// lower bound for the start of later leases.
 func proves(op wire.Op) bool {
 	switch op {
 	case wire.Granted, wire.GrantedSet, wire.Released, wire.ReleasedSet, wire.NotHeld, wire.TimedOut:
@@ -19,7 +21,8 @@ func proves(op wire.Op) bool {
 	return false
 }
 
-// learn notes what an answer proves about later grants. The caller holds the mutex.
+// learn uses a reply to update the lower bound for later leases, and records whether the server supports
+// withdrawals and probes. The caller holds the mutex.
 func (s *session) learn(r *request, reply wire.Reply) {
 	op := reply.Op
 	if proves(op) && r.sentAt.After(s.provenAt) {
@@ -27,7 +30,7 @@ func (s *session) learn(r *request, reply wire.Reply) {
 	}
 	if r == s.probe {
 		s.probe = nil
-		// A node that refuses a probe because it is not the leader may lead again.
+		// Keep probing a node that isn't the leader now, because it may become the leader later.
 		if op == wire.Moved || op == wire.Indeterminate || isNotServing(reply) {
 			return
 		}
@@ -40,9 +43,10 @@ func (s *session) learn(r *request, reply wire.Reply) {
 	}
 }
 
-// sendProbe queues a withdrawal of itself, which changes nothing. The caller holds the mutex.
+// sendProbe queues a probe: a request that withdraws itself, and so gets a reply without changing anything. The
+// caller holds the mutex.
 func (s *session) sendProbe() {
-	s.probe = s.sendWithdrawal(0) // It gets its own id when it is sent.
+	s.probe = s.sendWithdrawal(0) // takeBatch replaces the 0 with the probe's own id.
 }
 
 // notGrantedAt returns the latest time at which the server had certainly not granted the acquire. The
@@ -60,9 +64,9 @@ func (s *session) isOverdue(r *request, now time.Time) bool {
 	return s.receivedAt.Before(r.sentAt) && now.After(s.due(r))
 }
 
-// watch runs about once a second while acquires are unanswered. It closes the connection if an
-// acquire or the last probe is overdue. If too little is known about the acquire that was sent first,
-// it asks the server with a probe.
+// watch runs about once a second while acquires are unanswered. It starts a liveness check if an acquire or the
+// last probe is overdue. It also sends a probe when the lower bound for the oldest acquire's lease is getting
+// stale, so that a long time in the queue isn't deducted from the lease.
 func (s *session) watch() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -83,7 +87,7 @@ func (s *session) watch() {
 		return
 	}
 	if isSilent {
-		s.suspect(readerDelayMax, livenessCheck{}) // After a pause of the program, the answer may be unread.
+		s.suspect(readerDelayMax, livenessCheck{}) // If the process was paused, the reply may just be unread.
 	}
 	interval := s.connection.broker.settings.timing.probe
 	left := interval - now.Sub(s.notGrantedAt(first))

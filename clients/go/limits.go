@@ -18,36 +18,37 @@ const (
 	portDefault           = "5225"
 	caFileSizeBytesMax    = 4 << 20
 	tokenFileSizeBytesMax = 256 << 10
-	// Longest URL or variable. A valid one with every byte escaped is shorter.
+	// settingSizeBytesMax limits the size of a URL or an environment variable. Valid values fit even if every
+	// byte is escaped.
 	settingSizeBytesMax = 64 << 10
 	// hostNameSizeBytesMax leaves room for the process id and the program in the default client name.
 	hostNameSizeBytesMax = 64
 
 	// votersCountMax is the number of nodes of the largest cluster.
 	votersCountMax = 5
-	// addressCountMax limits how many addresses of a name are tried.
+	// addressCountMax limits how many of a host name's IP addresses are tried.
 	addressCountMax = 16
-	// backgroundRetryCountMax limits the releases and withdrawals that continue after their deadline.
-	// Further locks end with their leases.
+	// backgroundRetryCountMax limits how many unconfirmed releases and withdrawals are retried in the
+	// background. Any others are dropped, which leaves their locks to expire.
 	backgroundRetryCountMax = 16_384
 
-	// suspensionMin is the lead of the wall clock over the monotonic one above which the machine counts
-	// as having been suspended.
+	// suspensionMin is how far the wall clock must get ahead of the monotonic clock before the client assumes
+	// that the machine was suspended.
 	suspensionMin = 50 * time.Millisecond
-	// leaseCheckInterval is how often the context of a ticket looks for a suspension.
+	// leaseCheckInterval is how often Ticket.Context checks whether a suspension has shortened the lease.
 	leaseCheckInterval = 500 * time.Millisecond
-	// readerDelayMax is how long the reader of a running program may need to see bytes that have arrived.
+	// readerDelayMax is how long the reader goroutine is given to notice bytes that have already arrived.
 	readerDelayMax = 50 * time.Millisecond
 
-	// longWaitMax is the largest bound of a long wait.
+	// longWaitMax is the largest allowed WaitMax.
 	longWaitMax = 7 * 24 * time.Hour
-	// holdMaxMax is the largest bound of a long hold.
+	// holdMaxMax is the largest allowed HoldMax.
 	holdMaxMax = 30 * 24 * time.Hour
-	// renewalsPerLeaseCount is how often a long hold renews its lease within the length of one.
+	// renewalsPerLeaseCount is how many times a long hold is renewed per lease period.
 	renewalsPerLeaseCount = 3
 
-	// batchSizeBytesMax limits the bytes per write, and so the requests that become indeterminate if
-	// the connection breaks.
+	// batchSizeBytesMax limits the size of one write, and so the number of requests whose fate is unknown if
+	// that write fails.
 	batchSizeBytesMax = 64 << 10
 	readSizeBytes     = 32 << 10
 
@@ -57,33 +58,33 @@ const (
 	leaseMax = wire.LeaseSecondsMax * time.Second
 )
 
-// timing contains all durations of the client, so that tests can use shorter ones.
+// timing contains the client's timeouts and intervals, so that tests can shorten them.
 type timing struct {
-	lookup           time.Duration // Of a name. The resolver asks the next name server only after 5 s.
-	nextAddress      time.Duration // When the next address of a name is tried too.
-	connect          time.Duration // TCP connect to one address.
-	handshake        time.Duration // Includes the TLS handshake.
-	firstAttempt     time.Duration // How long a new broker may connect until a missed deadline is blamed on that.
+	lookup           time.Duration // The timeout of a DNS lookup. A resolver may spend 5 s on each name server.
+	nextAddress      time.Duration // How long to wait before also trying a host's next IP address.
+	connect          time.Duration // The timeout of a TCP connect to one address.
+	handshake        time.Duration // The timeout of the handshake, including TLS.
+	firstAttempt     time.Duration // How long a new broker may be connecting before ErrCancelled mentions that as a problem.
 	backoffMin       time.Duration // First pause before reconnecting. It doubles.
 	backoffMax       time.Duration
-	sessionLong      time.Duration // After a session of this length, the back-off starts again.
+	sessionLong      time.Duration // A session that lasts this long resets the back-off.
 	immediateFind    time.Duration // How long an acquire with wait 0 may search for a server.
-	answerGrace      time.Duration // How long after its wait an acquire may be unanswered. A probe has no wait.
+	answerGrace      time.Duration // How late a reply may be, counted from the end of an acquire's wait or from sending a probe.
 	tokenCheck       time.Duration // How often a long wait checks whether its token is refused.
 	taken            time.Duration // After this time without an answer, an acquire counts as queued by the server.
-	outage           time.Duration // How long no server may take a long wait until the broker warns.
-	warningPause     time.Duration // Between two such warnings of a broker.
-	probe            time.Duration // How old the latest proof about an unanswered acquire may become.
-	releaseWindow    time.Duration // How long a release is pending, and a withdrawal without a caller.
-	releaseAttempt   time.Duration // How long an attempt of a release or a withdrawal may be unanswered.
-	backgroundWindow time.Duration // How long either continues in all, if it was not confirmed in time.
-	backgroundPause  time.Duration // Between its further attempts.
-	silence          time.Duration // When a connection that owes an answer and receives nothing is suspected.
-	livenessCheck    time.Duration // How soon a suspected connection has to receive a byte.
+	outage           time.Duration // A long wait logs a warning after this long without being queued by a server.
+	warningPause     time.Duration // The minimum time between a broker's outage warnings.
+	probe            time.Duration // How stale the lower bound for a waiting acquire's lease may get before a probe is sent.
+	releaseWindow    time.Duration // How long a release, first renewal or abandoned acquire's withdrawal has to be confirmed.
+	releaseAttempt   time.Duration // How long to wait for a reply before resending a release, renewal or withdrawal.
+	backgroundWindow time.Duration // How long a release or withdrawal is retried in total, including in the background.
+	backgroundPause  time.Duration // The pause between background retries.
+	silence          time.Duration // How long a server that owes a reply may be silent before a liveness check starts.
+	livenessCheck    time.Duration // How long a liveness check waits for a byte before it closes the connection.
 	retryMin         time.Duration // First pause between attempts of one call. It doubles.
 	retryMax         time.Duration
 	closeDrain       time.Duration // How long Close waits for releases and withdrawals.
-	stallGrace       time.Duration // How much longer a caller waits for a goroutine that should have ended.
+	stallGrace       time.Duration // Extra time that Close and Release allow for a goroutine that is blocked, as in a listener.
 }
 
 var timingDefault = timing{

@@ -7,26 +7,28 @@ import (
 	"time"
 )
 
-// Listener gets the events of a broker, for metrics and logs. A function that is nil is not called.
+// Listener receives a broker's events, for metrics and logs. Set the functions that you need, and pass it to
+// [WithListener].
 //
-// The functions run on the goroutines of the client and of its callers, often at the same time. They
-// must return soon, must not change keys, and must not call Broker.Close. A panic is logged and disturbs
-// no call.
+// The functions run on the broker's goroutines and on yours, often concurrently. They must return quickly, and
+// must not modify the keys slice or call [Broker.Close]. If one panics, the broker logs the panic and continues.
 type Listener struct {
-	// Connected: a connection is usable.
+	// Connected is called when a connection to a server has been established and authenticated.
 	Connected func(address string)
-	// Disconnected: a connection has ended, or an attempt to connect has failed.
+	// Disconnected is called when a connection ends or an attempt to connect fails.
 	Disconnected func(address string, reason error)
-	// Acquired: a call has its lock, after this time. It still fails if this function uses up the lease.
+	// Acquired is called when an acquire gets its lock, with the time that the acquire took. If this function is
+	// slow enough to use up the lease, the acquire still fails with [ErrInsufficientLease].
 	Acquired func(keys []string, waited time.Duration)
-	// AcquireFailed: a call failed or was cancelled, after this time. Invalid input is not reported.
+	// AcquireFailed is called when an acquire fails or is cancelled, with the time that the acquire took. It is
+	// not called for [ErrInvalidInput].
 	AcquireFailed func(keys []string, err error, waited time.Duration)
-	// Released: a release has ended, in the background too. err is what Release returns for it. held is
-	// the time since the grant.
+	// Released is called when a release finishes, even one that ran in the background. err is nil if the server
+	// confirmed the release, and otherwise an error of [Ticket.Release]. held is the time since the grant.
 	Released func(keys []string, err error, held time.Duration)
 }
 
-// WithListener sets the listener of the broker's events.
+// WithListener makes the broker report its connections, acquires and releases to listener.
 func WithListener(listener Listener) Option {
 	return func(s *settings) error {
 		s.listener = &listener
@@ -34,7 +36,7 @@ func WithListener(listener Listener) Option {
 	}
 }
 
-// The client calls these methods without a listener too: then l is nil.
+// The following methods accept a nil receiver, which means that the broker has no listener.
 
 func (l *Listener) connected(address string) {
 	if l != nil && l.Connected != nil {

@@ -14,10 +14,12 @@ import (
 	"ticketing.example/ticketing-client/internal/wire"
 )
 
-// Fingerprint identifies a cluster.
+// Fingerprint identifies a cluster, so that a broker cannot connect to the wrong one. Get it from
+// [ParseFingerprint].
 type Fingerprint [wire.FingerprintSizeBytes]byte
 
-// ParseFingerprint reads the 64 hexadecimal digits that the server prints when it starts.
+// ParseFingerprint parses the 64 hexadecimal digits that a cluster's nodes print when they start. Other text
+// fails with [ErrInvalidInput].
 func ParseFingerprint(digits string) (Fingerprint, error) {
 	var fingerprint Fingerprint
 	decoded, err := hex.DecodeString(strings.TrimSpace(digits))
@@ -32,14 +34,15 @@ func ParseFingerprint(digits string) (Fingerprint, error) {
 // String returns the fingerprint in lowercase hexadecimal digits.
 func (f Fingerprint) String() string { return hex.EncodeToString(f[:]) }
 
-// Domain is a fencing domain: the server or cluster that issued a token. Never compare tokens of
-// two domains. Domains are comparable with ==.
+// Domain identifies the cluster that issued a fencing token. You can compare domains with ==, and must not
+// compare tokens from different domains. All single servers have the same Domain, but tokens from two single
+// servers cannot be compared either.
 type Domain struct {
 	cluster     bool
 	fingerprint Fingerprint
 }
 
-// Fingerprint returns the cluster's fingerprint, and false for a single server.
+// Fingerprint returns the cluster's fingerprint. The second result is false for a single server.
 func (d Domain) Fingerprint() (Fingerprint, bool) { return d.fingerprint, d.cluster }
 
 // String returns "single" or the cluster's fingerprint.
@@ -50,7 +53,7 @@ func (d Domain) String() string {
 	return "single"
 }
 
-// Option is a setting of a Broker.
+// Option configures a [Broker]. Pass options to a constructor such as [FromEnv].
 type Option func(*settings) error
 
 type settings struct {
@@ -59,15 +62,15 @@ type settings struct {
 	token        []byte
 	tls          *tls.Config
 	pendingLimit int
-	clientName   string    // Valid, or clientNameOff.
+	clientName   string    // The validated name, or clientNameOff.
 	listener     *Listener // Nil if there is none.
 	timing       timing
 	network      network
-	clocks       func() (monotonic, wall time.Time) // Tests have their own.
+	clocks       func() (monotonic, wall time.Time) // Reads the clocks for leases. Tests replace it.
 }
 
-// WithToken sets the client token, 16 to 4096 bytes after one final line end is removed. It is required
-// unless all addresses are loopback addresses.
+// WithToken sets the client token, the secret with which the broker authenticates. The token must be 16 to 4096
+// bytes, not counting a final line break, which is removed. Only loopback addresses work without a token.
 func WithToken(token []byte) Option {
 	token = bytes.TrimSuffix(bytes.TrimSuffix(token, []byte("\n")), []byte("\r"))
 	return func(s *settings) error {
@@ -80,8 +83,9 @@ func WithToken(token []byte) Option {
 	}
 }
 
-// WithTLS turns on TLS. An empty configuration trusts the system's certificate authorities; see
-// TrustCAFile for others. The server name is the host of the address unless it is set.
+// WithTLS turns on TLS. Pass &tls.Config{} to trust the system's CAs, or the result of [TrustCAFile] to trust
+// your own. By default, the server's certificate must match the host that you connect to. To expect another
+// name, set config.ServerName.
 func WithTLS(config *tls.Config) Option {
 	return func(s *settings) error {
 		if config == nil {
@@ -92,9 +96,9 @@ func WithTLS(config *tls.Config) Option {
 	}
 }
 
-// WithPendingLimit sets how many acquires may be pending on the broker: 1 to 16,384, 1024 by
-// default. One more is refused with ErrClientCapacity. A cancelled acquire does not count, unless the
-// server is too old to withdraw it: then it counts until its answer arrives or its connection ends.
+// WithPendingLimit sets how many acquires may be pending on the broker at once: 1 to 16,384, by default 1024.
+// Further acquires fail with [ErrClientCapacity]. A cancelled acquire does not count, unless the server is too
+// old to withdraw it. In that case, it counts until its reply arrives or its connection ends.
 func WithPendingLimit(count int) Option {
 	return func(s *settings) error {
 		if count < 1 || count > pendingLimitMax {
@@ -133,7 +137,7 @@ func newSettings(addresses []string, domain Domain, options []Option) (*settings
 		}
 	}
 	for i, address := range s.addresses {
-		// Other messages quote an address, and this one may have a token.
+		// Reject a URL first, because it may contain a token and the errors below quote the address.
 		if strings.Contains(address, ":/") || strings.ContainsAny(address, "@?") {
 			return nil, invalidf("an address is host:port; give a URL to FromURL")
 		}
@@ -154,7 +158,8 @@ func newSettings(addresses []string, domain Domain, options []Option) (*settings
 	return s, nil
 }
 
-// withPort adds the default port to a host without one. A number alone is no host, but a port.
+// withPort adds the default port to an address that has none. It leaves a bare number unchanged, because that is
+// probably a port without a host.
 func withPort(address string) string {
 	isName := !strings.Contains(address, ":") && strings.Trim(address, "0123456789") != ""
 	if isName || strings.HasSuffix(address, "]") {

@@ -10,24 +10,25 @@ import (
 	"ticketing.example/ticketing-client/internal/wire"
 )
 
-// outageWatch warns if no server takes a long wait, which would otherwise look like a healthy standby. While
-// the call's request is queued or sent, only its session uses the watch, and otherwise only the caller does.
+// outageWatch logs a warning if no server is queueing a long wait, because the outage would otherwise look like
+// normal waiting. It needs no mutex: the session uses it while the request is queued or sent, and the calling
+// goroutine at other times.
 type outageWatch struct {
 	broker   *Broker
 	key      string
-	deadline time.Time // Of the call. From then on, its error tells the cause.
-	since    time.Time // When the call began, or its last taken request ended.
-	wasBusy  bool      // The last answer was B.
+	deadline time.Time // The call's deadline. No warning is needed after it, because the call returns an error.
+	since    time.Time // When a server last had the request in its queue, or else when the call began.
+	wasBusy  bool      // Whether the last reply was Busy.
 }
 
-// answered notes an answer after which the call goes on.
+// answered records a reply after which the long wait will retry.
 func (w *outageWatch) answered(r *request, now time.Time) {
 	w.wasBusy = r.reply.Op == wire.Busy
 	w.ended(r, now)
 }
 
-// ended notes that a sent request was answered or lost. A server does not confirm that it has queued a
-// request, so one that was not refused soon counts as taken.
+// ended records that a sent request was answered or lost. Servers don't confirm that they have queued a request,
+// so it counts as queued if it timed out or stayed unanswered for timing.taken.
 func (w *outageWatch) ended(r *request, now time.Time) {
 	if r.reply.Op == wire.TimedOut || now.Sub(r.sentAt) >= w.broker.settings.timing.taken {
 		w.since = now
@@ -35,7 +36,8 @@ func (w *outageWatch) ended(r *request, now time.Time) {
 	w.check(now)
 }
 
-// check warns if it is time to. Call it only while the call waits in no server's queue.
+// check logs a warning if the outage has lasted long enough and the broker hasn't warned recently. Don't call it
+// while a server has the request in its queue.
 func (w *outageWatch) check(now time.Time) {
 	timing, length := &w.broker.settings.timing, now.Sub(w.since)
 	if length >= timing.outage && now.Before(w.deadline) && w.broker.warnings.enter(now, timing.warningPause) {
@@ -43,7 +45,8 @@ func (w *outageWatch) check(now time.Time) {
 	}
 }
 
-// warn has a goroutine of its own, because the log's writer is the program's code, which may block or panic.
+// warn logs the outage and its cause. It runs on its own goroutine, because the program's log handler may block
+// or panic.
 func (w *outageWatch) warn(length time.Duration, wasBusy bool) {
 	defer w.broker.warnings.exit()
 	router, refusal := w.broker.router, ErrNoLeader
@@ -51,19 +54,19 @@ func (w *outageWatch) warn(length time.Duration, wasBusy bool) {
 		refusal = ErrBusy
 	}
 	cause := router.whyUnserved(uint8(router.namedLeader.Load()), refusal)
-	defer func() { _ = recover() }() // Only the log could report it.
+	defer func() { _ = recover() }() // If the logger panics, there is nowhere to report that.
 	slog.Warn(fmt.Sprintf("ticketing: still waiting for %q, but no server has taken the request for %d s: %s",
 		w.key, length/time.Second, strings.TrimPrefix(cause.Error(), "ticketing: ")))
 }
 
-// warningGate lets the warnings of a broker pass one at a time, with a pause between their beginnings.
+// warningGate limits the rate of a broker's outage warnings, and allows only one to be written at a time.
 type warningGate struct {
 	mu        sync.Mutex
 	opensAt   time.Time
 	isWriting bool
 }
 
-// enter returns whether a warning may be written now. If so, exit must follow.
+// enter reports whether a warning may be written now. If so, the caller must call exit after writing it.
 func (g *warningGate) enter(now time.Time, pause time.Duration) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()

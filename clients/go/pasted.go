@@ -5,7 +5,7 @@ import (
 	"unicode"
 )
 
-// blanks are white space, controls and characters without a shape.
+// blanks are white space, control characters and other invisible characters.
 var blanks = &unicode.RangeTable{
 	R16: []unicode.Range16{
 		{Lo: 0x0001, Hi: 0x0020, Stride: 1},
@@ -32,10 +32,11 @@ var quotes = [][2]string{{`"`, `"`}, {"'", "'"}, {"“", "”"}, {"‘", "’"}}
 
 func isBlank(r rune) bool { return unicode.Is(blanks, r) }
 
-// isPasted returns whether r is a blank or a curly quote.
+// isPasted reports whether r is an invisible character or a curly quote, which pasted text often contains.
 func isPasted(r rune) bool { return isBlank(r) || '\u2018' <= r && r <= '\u201F' }
 
-// cleaned removes what env files and pasting leave around a value.
+// cleaned strips invisible characters and one pair of quotes from around a value. Env files and pasting often
+// leave them there.
 func cleaned(text string) string {
 	text = strings.TrimFunc(text, isBlank)
 	for _, pair := range quotes {

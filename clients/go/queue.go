@@ -8,8 +8,8 @@ import (
 	"time"
 )
 
-// waitQueue has the acquires that wait for a usable connection, in the order in which they began. Only the
-// first may send. When it leaves, the next one is woken.
+// waitQueue holds the acquires that are waiting for a usable connection, oldest first. Only the first waiter may
+// send its request. When it leaves the queue, the next one is woken.
 type waitQueue struct {
 	length  atomic.Int32
 	mu      sync.Mutex
@@ -41,7 +41,7 @@ func (q *waitQueue) isFirst(w *waiter) bool {
 
 func (q *waitQueue) leave(w *waiter) {
 	q.mu.Lock()
-	// Those before it move up, because it is mostly the first or one of the first.
+	// Close the gap by shifting the waiters ahead of w. That is cheap, because w is usually near the front.
 	copy(q.waiters[1:], q.waiters[:slices.Index(q.waiters, w)])
 	q.waiters[0], q.waiters = nil, q.waiters[1:]
 	q.length.Add(-1)
@@ -60,14 +60,14 @@ func (q *waitQueue) wakeFirst() {
 	}
 }
 
-// hintClock gives the times of queue position hints, by which an acquire that is sent again keeps its place in the
-// server's queue: microseconds on the monotonic clock.
+// hintClock provides the timestamps for queue position hints, which let a resent acquire keep its place in the
+// server's queue. It counts microseconds since origin on the monotonic clock.
 type hintClock struct {
 	origin time.Time
 	last   atomic.Uint64
 }
 
-// take returns the time of a first sending. No two calls get the same, and none gets 0.
+// take returns a unique, nonzero timestamp for an acquire that is being sent for the first time.
 func (c *hintClock) take(now time.Time) uint64 {
 	micros := uint64(now.Sub(c.origin).Microseconds())
 	for {
@@ -78,7 +78,7 @@ func (c *hintClock) take(now time.Time) uint64 {
 	}
 }
 
-// read returns the time of a hint, which is before no first sending.
+// read returns the current timestamp, which is at least as high as any that take has returned.
 func (c *hintClock) read(now time.Time) uint64 {
 	return max(c.last.Load(), uint64(now.Sub(c.origin).Microseconds()))
 }

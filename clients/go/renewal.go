@@ -16,16 +16,18 @@ type hold struct {
 	request wire.Request
 	active  context.Context // Ends when the renewals stop for good.
 	stop    context.CancelFunc
-	lost    chan struct{} // Closed when the server has said that the token holds nothing.
+	lost    chan struct{} // Closed when the server answers a renewal with NotHeld.
 
-	// The clock is read under the mutex too, so an end that was seen never moves.
+	// mu guards the fields below. The clock is read under it too, so that a late renewal cannot revive a hold
+	// that a caller has already seen end.
 	mu     sync.Mutex
-	lease  lease // From the beginning of the last confirmed renewal.
-	bound  lease // From the beginning of the first one.
+	lease  lease // The current lease, counted from when the last confirmed renewal began.
+	bound  lease // The HoldMax limit, counted from when the first renewal began.
 	lostAt time.Time
 }
 
-// beginHold sends the first renewal of a grant. After an error, the caller releases the grant.
+// beginHold turns a grant into a long hold by renewing it once. If that fails, the caller must release the
+// grant.
 func beginHold(ctx context.Context, b *Broker, key string, token uint64, terms terms) (*hold, error) {
 	h := &hold{broker: b, request: wire.Renewal(token, key), lost: make(chan struct{})}
 	h.active, h.stop = context.WithCancel(b.open)
@@ -51,7 +53,7 @@ func beginHold(ctx context.Context, b *Broker, key string, token uint64, terms t
 	return h, nil
 }
 
-// send makes the attempts of one renewal. Unlike a release, it never continues after its deadline.
+// send performs one renewal, with retries until the call's deadline. Renewals get no background retries.
 func (h *hold) send(call *releaseCall) error {
 	result, finished := call.run(h.active)
 	call.timer.Stop()
@@ -67,7 +69,7 @@ func (h *hold) send(call *releaseCall) error {
 // keep renews the lease until the hold stops.
 func (h *hold) keep() {
 	defer h.stop()
-	// Only this goroutine changes the lease's beginning.
+	// Reading h.lease.from without the mutex is safe, because only this goroutine changes it.
 	for wait(h.active, time.Until(h.lease.from.Add(h.lease.length/renewalsPerLeaseCount)), nil) && h.needsRenewal() {
 		call := newRepeatedCall(h.broker, h.request)
 		call.hold = h
@@ -78,7 +80,7 @@ func (h *hold) keep() {
 	}
 }
 
-// needsRenewal returns whether a renewal could still move the end.
+// needsRenewal reports whether the hold is still active and valid, and its lease ends before HoldMax does.
 func (h *hold) needsRenewal() bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -87,7 +89,7 @@ func (h *hold) needsRenewal() bool {
 	return h.active.Err() == nil && now.Before(end) && end.Before(h.bound.end(now, wall))
 }
 
-// confirm applies the result of a renewal and returns whether the hold goes on.
+// confirm applies the result of a renewal, and reports whether to keep renewing.
 func (h *hold) confirm(began time.Time, result error) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -106,7 +108,7 @@ func (h *hold) confirm(began time.Time, result error) bool {
 	return result == nil
 }
 
-// read returns the end of the hold, and the time at which that was true.
+// read returns when the hold will end unless it is renewed, together with the current time.
 func (h *hold) read() (end, now time.Time) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -114,7 +116,8 @@ func (h *hold) read() (end, now time.Time) {
 	return h.end(now, wall), now
 }
 
-// end returns the end on the monotonic clock. The caller holds the mutex.
+// end returns the earliest of the lease's end, the HoldMax limit and the time when the lock was found to be
+// lost. The caller holds the mutex.
 func (h *hold) end(now, wall time.Time) time.Time {
 	end := h.lease.end(now, wall)
 	if bound := h.bound.end(now, wall); bound.Before(end) {

@@ -20,9 +20,9 @@ type router struct {
 	connections []*connection
 	slots       slots
 	waiting     waitQueue
-	preferred   atomic.Int32 // The position of the connection that took the last request, or of the next in turn.
-	leader      atomic.Int32 // Slot, or noLeader.
-	namedLeader atomic.Int32 // The slot in the last M or L, even if its connection has ended since.
+	preferred   atomic.Int32 // The index of the connection to try first if there is no usable leader.
+	leader      atomic.Int32 // The leader's slot, or noLeader.
+	namedLeader atomic.Int32 // The slot in the last Moved or Leader reply, even if that node has since disconnected.
 	refused     atomic.Bool  // The token was refused in the last handshake that got a verdict.
 
 	mu     sync.Mutex
@@ -47,9 +47,9 @@ func (r *router) choose(avoid []*session) (*session, <-chan struct{}) {
 	return nil, usable
 }
 
-// find returns a usable session: the leader's if it is known, otherwise the one that took the last
-// request, otherwise the next in turn. If possible, it is none of those to avoid. It returns nil if
-// none is usable.
+// find returns a usable session, or nil if there is none. It searches the connections in order, starting with
+// the leader's if that is usable, and otherwise with the preferred one. A session in avoid is only returned if
+// no other is usable.
 func (r *router) find(avoid []*session) *session {
 	last := r.preferred.Load()
 	start := last
@@ -83,7 +83,7 @@ func (r *router) setLeader(slot uint8) {
 	r.slots.hurry(slot, r.connections)
 }
 
-// leave lets the next connection in turn take over, if this one takes the requests.
+// leave stops treating c as the leader or the preferred connection, so that requests go to the next one.
 func (r *router) leave(c *connection) {
 	if leader := r.leader.Load(); r.slots.owner(leader) == c {
 		r.leader.CompareAndSwap(leader, noLeader)
@@ -91,7 +91,8 @@ func (r *router) leave(c *connection) {
 	r.preferred.CompareAndSwap(c.position, (c.position+1)%int32(len(r.connections)))
 }
 
-// suspectOthers is called when a node has named itself as the leader.
+// suspectOthers starts liveness checks on the other sessions with unanswered requests, after a node has
+// announced that it is the leader.
 func (r *router) suspectOthers(leader *session) {
 	for _, c := range r.connections {
 		if s := c.current.Load(); s != nil && s != leader {
@@ -100,8 +101,8 @@ func (r *router) suspectOthers(leader *session) {
 	}
 }
 
-// closeSilent closes the sessions that have received nothing since then, because one was closed for
-// that. Idle ones have no other way to notice.
+// closeSilent closes the sessions that have received nothing since the given time. It is called when one session
+// fails its liveness check, because idle sessions would not notice the same network failure.
 func (r *router) closeSilent(since time.Time) {
 	for _, c := range r.connections {
 		if s := c.current.Load(); s != nil {
@@ -118,8 +119,8 @@ func (r *router) announceUsable() {
 	r.usable = make(chan struct{})
 }
 
-// usableSignal returns a channel that is closed when a connection becomes usable. Get it before you check
-// whether one is.
+// usableSignal returns a channel that is closed when a connection becomes usable. Call it before looking for a
+// usable connection, or you may miss the signal.
 func (r *router) usableSignal() <-chan struct{} {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -134,7 +135,8 @@ func (r *router) unreachable() error {
 	return fmt.Errorf("%w: %w", ErrNotConnected, troubles(r.connections))
 }
 
-// whyUnserved returns the refusal, unless no server or not this leader can be reached. The leader may be NoSlot.
+// whyUnserved explains why a request isn't being served. It returns a connection error if the leader or all
+// servers are unreachable, and otherwise refusal. Pass wire.NoSlot if the leader is unknown.
 func (r *router) whyUnserved(leader uint8, refusal error) error {
 	if r.find(nil) == nil {
 		// Without a connection the last answer is out of date, and would hide the cause.
@@ -156,7 +158,7 @@ func (r *router) checkToken() error {
 	return nil
 }
 
-// troubles says why these connections are not usable, each cause once.
+// troubles combines the reasons why the connections are not usable into one error, without duplicates.
 func troubles(connections []*connection) error {
 	var all error
 	seen := make(map[string]bool)

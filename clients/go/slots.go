@@ -7,16 +7,16 @@ import (
 	"sync/atomic"
 )
 
-// slots knows which connection leads to which slot of a cluster. The addresses may be in any order: the
-// hello names the slot.
+// slots maps a cluster's slots to connections. Users may list the addresses in any order, so the client learns
+// each node's slot from its hello.
 type slots struct {
-	mu      sync.Mutex                                 // Guards changes.
+	mu      sync.Mutex                                 // Guards all fields, but owners may be read without it.
 	owners  [votersCountMax]atomic.Pointer[connection] // The connection that had each slot last.
-	serving [votersCountMax]bool                       // By slot: its owner has a session.
-	greeted [votersCountMax]bool                       // By position: the connection has had a hello.
+	serving [votersCountMax]bool                       // For each slot, whether its connection has a session.
+	greeted [votersCountMax]bool                       // For each connection, whether it has ever received a valid hello.
 }
 
-// owner returns nil for noLeader too.
+// owner returns the connection to the slot's node, or nil if that is unknown or slot is noLeader.
 func (s *slots) owner(slot int32) *connection {
 	if slot == noLeader {
 		return nil
@@ -24,8 +24,8 @@ func (s *slots) owner(slot int32) *connection {
 	return s.owners[slot].Load()
 }
 
-// claim gives the connection the slot of its hello, unless a usable connection has it. If the connection is about to
-// serve, it keeps the slot until vacate.
+// claim assigns the slot to c, or fails if another connection already has a session with that slot. If serves is
+// true, c has finished its handshake, and no other connection can claim the slot until vacate is called.
 func (s *slots) claim(c *connection, slot uint8, serves bool) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -42,7 +42,7 @@ func (s *slots) claim(c *connection, slot uint8, serves bool) error {
 	return nil
 }
 
-// vacate is called when the connection's session has ended.
+// vacate lets other connections claim c's slot, after c's session has ended.
 func (s *slots) vacate(c *connection) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -60,7 +60,8 @@ func (s *slots) slotOf(c *connection) (slot uint8, ok bool) {
 	return 0, false
 }
 
-// hurry ends the back-off of each connection that may lead to the slot, unless a usable one does.
+// hurry shortens the back-off of the connections that might reach the slot's node, unless that node is already
+// connected.
 func (s *slots) hurry(slot uint8, connections []*connection) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -8,10 +8,15 @@ import (
 	"strings"
 )
 
-// FromURL returns a broker for ticketing://[TOKEN@]HOST[:PORT][,…][?fingerprint=HEX&token_file=PATH].
-// ticketings:// uses TLS, and also takes ca=PATH and server_name=NAME. WithToken and WithTLS may add to
-// the URL, but not contradict it. The broker connects in the background, so FromURL fails only on invalid
-// input, with ErrInvalidInput.
+// FromURL returns a broker for the server or cluster in a URL of this form:
+//
+//	ticketing://[TOKEN@]HOST[:PORT][,…][?fingerprint=HEX&token_file=PATH]
+//
+// For TLS, use ticketings://, which also accepts ca=PATH and server_name=NAME. [WithToken] and [WithTLS] can
+// supply what the URL leaves out, but must not contradict it.
+//
+// The broker connects in the background, so FromURL fails only with [ErrInvalidInput]. To check the connection,
+// call [Broker.Ready]. Close the broker when you are done.
 func FromURL(url string, options ...Option) (*Broker, error) {
 	t, err := source("URL").parseURL(url)
 	if err != nil {
@@ -20,9 +25,11 @@ func FromURL(url string, options ...Option) (*Broker, error) {
 	return t.open(options)
 }
 
-// FromEnv is like FromURL, for TICKETING_URL and the other variables of the command line, such as
-// TICKETING_TOKEN_FILE. Without any, the address is 127.0.0.1:5225. A variable that is empty or
-// contradicts the URL is invalid input.
+// FromEnv returns a broker that is configured by TICKETING_URL and related environment variables, such as
+// TICKETING_TOKEN_FILE. If none is set, it connects to 127.0.0.1:5225. See [FromURL] for the URL's format.
+//
+// The broker connects in the background, so FromEnv fails only with [ErrInvalidInput], for example if a variable
+// is empty or contradicts the URL. Close the broker when you are done.
 func FromEnv(options ...Option) (*Broker, error) {
 	t, err := environment(os.LookupEnv).target()
 	if err != nil {
@@ -31,21 +38,22 @@ func FromEnv(options ...Option) (*Broker, error) {
 	return t.open(options)
 }
 
-// tlsMode is empty if neither a URL nor a variable gives it.
+// tlsMode says whether to use TLS and how to verify the server. It is empty if neither the URL nor the
+// environment specifies that.
 type tlsMode string
 
 const (
 	tlsOff      tlsMode = "off"
-	tlsVerified tlsMode = "verified" // With the system's authorities, unless others are given.
+	tlsVerified tlsMode = "verified" // Verify with the configured CAs, or else with the system's.
 	tlsSystem   tlsMode = "system"
 	tlsInsecure tlsMode = "insecure"
 )
 
-// target is what a URL or the environment says. What is not given is empty. It has the token, so it is
-// never shown.
+// target holds the connection settings from a URL or the environment. Missing settings are empty. Don't print or
+// log a target, because it contains the client token.
 type target struct {
-	source           source   // Of the addresses.
-	addresses        []string // Each with its port.
+	source           source   // Where the addresses came from, for error messages.
+	addresses        []string // The servers, as host:port.
 	domain           Domain
 	token, tokenFile string
 	tls              tlsMode
@@ -63,7 +71,8 @@ func (t target) open(options []Option) (*Broker, error) {
 	return Open(t.addresses[0], options...)
 }
 
-// options reads the files, and adds token and TLS to the caller's options.
+// options reads the token file and the CA file, and returns the caller's options plus those for the token and
+// TLS.
 func (t target) options(options []Option) ([]Option, error) {
 	given, err := newSettings(nil, t.domain, options)
 	if err != nil {
@@ -100,8 +109,8 @@ func (t target) options(options []Option) ([]Option, error) {
 	return append(options, WithTLS(config)), nil
 }
 
-// check finds what is missing, and what the caller's options contradict. Open would find some of it too,
-// but it quotes the host, which may be a token in the wrong place.
+// check returns an error if a setting is missing or conflicts with the caller's options. Open repeats some of
+// these checks, but its errors quote the host, which could be a misplaced token.
 func (t target) check(given *settings) error {
 	isRemote := func(address string) bool {
 		host, _, _ := net.SplitHostPort(address)

@@ -12,7 +12,7 @@ import (
 	"unicode/utf8"
 )
 
-// No message in this file quotes the URL, because a token may stand in the wrong place.
+// The errors in this file don't quote the URL, because any part of it could be a misplaced token.
 
 var (
 	urlParameters = []string{"fingerprint", "token_file", "ca", "server_name"}
@@ -23,14 +23,14 @@ var (
 
 const semicolonFault = "separate addresses with commas, not with semicolons"
 
-// source names a URL or a variable in errors.
+// source is where a setting came from, such as "URL" or a variable's name. Error messages include it.
 type source string
 
 func (s source) fault(format string, args ...any) error {
 	return invalidf(string(s)+": "+format, args...)
 }
 
-// checkSize refuses a URL or a variable that is not worth parsing.
+// checkSize returns an error if a URL or an environment variable is too long to be valid.
 func (s source) checkSize(text string) error {
 	if len(text) > settingSizeBytesMax {
 		return s.fault("it is longer than %d bytes; check where its value comes from", settingSizeBytesMax)
@@ -38,7 +38,8 @@ func (s source) checkSize(text string) error {
 	return nil
 }
 
-// parseURL parses a URL that variables and options may still complete.
+// parseURL parses a connection URL. It allows missing settings, because environment variables and options may
+// supply them later.
 func (s source) parseURL(text string) (target, error) {
 	if err := s.checkSize(text); err != nil {
 		return target{}, err
@@ -100,7 +101,7 @@ func (s source) parseCleanedURL(text string) (target, error) {
 	return t, err
 }
 
-// parseHosts returns the addresses, each with its port.
+// parseHosts validates a list of 1, 3 or 5 hosts, and returns them as host:port.
 func (s source) parseHosts(hosts []string) (addresses []string, err error) {
 	if strings.Contains(strings.Join(hosts, ","), ";") {
 		return nil, s.fault(semicolonFault)
@@ -162,7 +163,7 @@ func (s source) parseQuery(query string) (values map[string]string, err error) {
 }
 
 func (s source) decode(part, text string) (string, error) {
-	value, err := url.PathUnescape(text) // Its error quotes the text.
+	value, err := url.PathUnescape(text) // Don't pass this error on, because it quotes part of the text.
 	switch {
 	case text == "":
 		return "", s.fault("%s is empty; give its value, or remove it", part)
@@ -175,7 +176,7 @@ func (s source) decode(part, text string) (string, error) {
 }
 
 func (s source) parseDomain(digits string) (Domain, error) {
-	fingerprint, err := ParseFingerprint(digits) // Its error quotes the digits.
+	fingerprint, err := ParseFingerprint(digits) // Don't pass this error on, because it quotes the digits.
 	if err != nil || len(digits) != 2*len(fingerprint) {
 		return Domain{}, s.fault("the fingerprint must be %d hexadecimal digits, as the server prints it", 2*len(fingerprint))
 	}

@@ -7,8 +7,8 @@ import (
 	"ticketing.example/ticketing-client/internal/wire"
 )
 
-// giveUp ends the caller's wait for an acquire and returns its state. A queued acquire is never
-// sent, and a sent one is withdrawn. For a done one, the answer is in the channel.
+// giveUp abandons an acquire and returns the state that it was in. A queued acquire is dropped, and a sent one
+// is withdrawn. If the state is stateDone, the result is already in the request's answers channel.
 func (s *session) giveUp(r *request) requestState {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -36,8 +36,8 @@ func (s *session) withdraw(r *request) {
 	s.sendWithdrawal(r.id)
 }
 
-// sendWithdrawal queues a withdrawal of the request with that id on this connection. It returns nil if
-// Close does not wait for it any more. The caller holds the mutex.
+// sendWithdrawal queues a withdrawal of this session's request with the given id. It does nothing and returns
+// nil if Close has already stopped waiting for withdrawals. The caller holds the mutex.
 func (s *session) sendWithdrawal(id uint64) *request {
 	if !s.connection.broker.enterRelease() {
 		return nil
@@ -45,7 +45,7 @@ func (s *session) sendWithdrawal(id uint64) *request {
 	keys := []string{wire.WithdrawalKey(s.nonce)}
 	r := &request{
 		Request:      wire.Request{Kind: wire.Release, Token: id, Keys: keys},
-		sentAt:       time.Now(), // Until it is sent: a probe is overdue too if the socket accepts no bytes.
+		sentAt:       time.Now(), // Set provisionally, so that a probe becomes overdue even if it can't be written.
 		isWithdrawal: true,
 		isAbandoned:  true,
 	}
@@ -61,8 +61,8 @@ func (s *session) isLost(r *request) bool {
 	return r.state == stateLost
 }
 
-// withdrawLost withdraws an acquire over other connections, because its own has ended. If a caller
-// waits, it gets the result. The caller holds the mutex.
+// withdrawLost withdraws an acquire whose session has ended, using another session. The request then ends as
+// lostUnsent if the withdrawal was confirmed, and otherwise as lostSent. The caller holds the mutex.
 func (s *session) withdrawLost(r *request) {
 	broker := s.connection.broker
 	if !broker.enterRelease() {
@@ -85,7 +85,7 @@ func (s *session) withdrawLost(r *request) {
 		end := lostSent
 		result, finished := call.run(awaited)
 		if r.outage != nil {
-			call.began = time.Now() // The wait may have outlasted the time for background retries.
+			call.began = time.Now() // A long wait can outlast the window for background retries, so restart it.
 		}
 		if !finished {
 			call.deadline = call.began.Add(broker.settings.timing.releaseWindow)

@@ -11,30 +11,35 @@ import (
 )
 
 const (
-	// guardSuffix ends the key that a leader holds while it takes its own anew. A rival that led from then on
-	// would not run the jobs that it has just skipped.
+	// guardSuffix is appended to the election key to form the guard key. The leader holds the guard while it
+	// releases and reacquires the election key, which tells rivals not to take over. A rival that took over at
+	// that moment would not run the jobs that it had just skipped.
 	guardSuffix = "#new"
-	// retakeWait is the time for a rival that got the key in between to see the guard and give way.
+	// retakeWait is how long the leader waits to reacquire the election key. A rival that got the key in between
+	// needs this time to see the guard and release the key.
 	retakeWait = 3 * time.Second
-	// freshMax is the age up to which a hold serves a further run, so that jobs that are due together share it.
+	// freshMax is how long a new hold is reused instead of reacquired, so that jobs that are due together share
+	// it.
 	freshMax = 100 * time.Millisecond
 )
 
-// Elector makes the scheduler that holds one key the leader. Pass it to gocron.WithDistributedElector.
+// Elector chooses one of several schedulers as the leader, which runs all jobs. The leader is the scheduler that
+// holds the election's lock. Pass the Elector to gocron.WithDistributedElector.
 type Elector struct {
 	holds holds
 	key   string
 
-	mu       sync.Mutex // Jobs that are due together share one election.
-	lock     *held      // The last leadership. Nil if there is none.
+	mu       sync.Mutex // Held during an election, so that jobs that are due together share its result.
+	lock     *held      // The latest hold on the election key, which may have ended. Nil if there is none.
 	takenAt  time.Time
-	runs     int // Tasks that run now.
+	runs     int // How many tasks are running.
 	isClosed bool
 }
 
 var _ gocron.Elector = (*Elector)(nil)
 
-// NewElector returns an Elector for the schedulers that use the same name.
+// NewElector returns an Elector. Schedulers that use the same name and prefix take part in the same election. If
+// an argument is invalid, the error matches [ticketing.ErrInvalidInput].
 func NewElector(broker *ticketing.Broker, name string, options Options) (*Elector, error) {
 	holds, err := newHolds(broker, options)
 	if err != nil {
@@ -47,9 +52,9 @@ func NewElector(broker *ticketing.Broker, name string, options Options) (*Electo
 	return &Elector{holds: holds, key: key}, nil
 }
 
-// IsLeader implements gocron.Elector. It checks the hold at every call, and tries to become the leader if it
-// has none. A leader that runs no Task takes its hold anew, so that the run has the whole of HoldMax. The
-// error is ErrTaken if another scheduler leads. Any other error is the client's.
+// IsLeader implements gocron.Elector. It returns nil if this scheduler is the leader or has just become it, and
+// [ErrTaken] if another scheduler leads. Other errors are those of [ticketing.Broker.Acquire]. If no
+// [Elector.Task] is running, the leader reacquires its lock, so that the next run gets the whole of HoldMax.
 func (e *Elector) IsLeader(ctx context.Context) error {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -58,7 +63,7 @@ func (e *Elector) IsLeader(ctx context.Context) error {
 	}
 	err := e.lead(ctx)
 	if err == nil && !e.leads() {
-		// The hold has ended while the guard was acquired or released.
+		// The hold ended while the guard key was being acquired or released.
 		return ticketing.ErrInsufficientLease
 	}
 	return err
@@ -68,7 +73,8 @@ func (e *Elector) lead(ctx context.Context) error {
 	if e.leads() && (e.runs > 0 || time.Since(e.takenAt) < freshMax) {
 		return nil
 	}
-	// The server may keep the key for one lease beyond the hold's end, and refuse the others meanwhile.
+	// The server may keep our key for one more lease after the hold has ended. Rivals skip their jobs during
+	// that time, so this scheduler still has to reacquire the key as the leader.
 	if e.lock != nil && e.lock.ticket.Remaining() > -e.holds.Lease {
 		guard, err := e.holds.broker.Acquire(ctx, e.key+guardSuffix, ticketing.AcquireOptions{Lease: e.holds.Lease})
 		if err == nil {
@@ -84,23 +90,24 @@ func (e *Elector) lead(ctx context.Context) error {
 
 func (e *Elector) leads() bool { return e.lock != nil && e.lock.ticket.Remaining() > 0 }
 
-// elect takes a free key, unless it is free only because its leader is taking it anew.
+// elect tries to become the leader. It gives the key back if the guard shows that the current leader is
+// reacquiring it.
 func (e *Elector) elect(ctx context.Context) error {
 	if err := e.take(ctx, 0); err != nil {
 		return err
 	}
 	guard, err := e.holds.acquire(ctx, e.key+guardSuffix, ticketing.AcquireOptions{Lease: e.holds.Lease})
 	if err != nil {
-		_ = e.resign(ctx) // It logs its error.
+		_ = e.resign(ctx) // A failed release is already logged.
 		return err
 	}
-	_ = guard.Release(context.WithoutCancel(ctx)) // After an error, the broker goes on trying.
+	_ = guard.Release(context.WithoutCancel(ctx)) // The broker retries an unconfirmed release.
 	return nil
 }
 
 // take replaces the last hold, if there is one, with a new one.
 func (e *Elector) take(ctx context.Context, wait time.Duration) error {
-	_ = e.resign(ctx) // It logs its error.
+	_ = e.resign(ctx) // A failed release is already logged.
 	options := ticketing.AcquireOptions{Wait: wait, Lease: e.holds.Lease, HoldMax: e.holds.HoldMax}
 	ticket, err := e.holds.acquire(ctx, e.key, options)
 	if err == nil {
@@ -118,8 +125,8 @@ func (e *Elector) resign(ctx context.Context) error {
 	return e.holds.release(ctx, lock)
 }
 
-// Task returns a task that runs work under the leadership. The task fails with ticketing.ErrLeaseEnded if
-// that ends before the work.
+// Task wraps work in a gocron task whose context is cancelled if this scheduler loses the leadership. If that
+// happens before work returns, the task fails with [ticketing.ErrLeaseEnded].
 func (e *Elector) Task(work Work) gocron.Task {
 	return gocron.NewTask(func(ctx context.Context) error {
 		lock := e.beginRun()

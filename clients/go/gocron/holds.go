@@ -22,42 +22,48 @@ const (
 	// turnWaitMax is how long a job waits while the broker is at its pending limit. It is short, because a job
 	// that gets its lock after the minimum hold of another host's run would run twice.
 	turnWaitMax = 5 * time.Second
-	// turnPause is the time between its attempts.
+	// turnPause is the delay between a job's attempts while the broker is at its pending limit.
 	turnPause = 10 * time.Millisecond
-	// retryingCountMax is how many jobs make such attempts at once. The others queue, because their attempts
-	// would take the processor from the pending calls. Half of the default limit keeps the broker busy.
+	// retryingCountMax is how many jobs may retry at once while the broker is at its pending limit. The others
+	// queue, so that polling doesn't take CPU time from the pending calls. Half of the default pending limit is
+	// enough to keep the broker busy.
 	retryingCountMax = 512
 )
 
 var (
-	// ErrTaken means that another run or another scheduler has the lock, or had it within the minimum hold.
+	// ErrTaken means that a job is skipped because another run or scheduler has the lock, or because the job's
+	// last run began too recently. See holdMin in [NewLocker].
 	ErrTaken = errors.New("ticketingcron: the lock is taken")
-	// ErrNoLock means that a task ran without its lock.
+	// ErrNoLock means that gocron started a task without its lock, so the work was skipped. Check that the
+	// scheduler has the Locker or Elector, and that a Locker's job has the same name as its task.
 	ErrNoLock = errors.New("ticketingcron: the task has no lock; give the scheduler its Locker or Elector, " +
 		"and give a Locker's job the name of its task with gocron.WithName")
 )
 
 // Options are the settings of a Locker or an Elector. HoldMax is required. Times are whole seconds.
 type Options struct {
-	// HoldMax is the longest time of one run, or of an Elector's runs that overlap: from Lease to 30 days.
+	// HoldMax is how long one run may hold its lock, from Lease to 30 days. It is required. With an Elector,
+	// runs that overlap share this time.
 	HoldMax time.Duration
-	// Lease is 1 to 250 s, 30 s by default. The lock of a dead process is free within Lease plus an eighth.
+	// Lease is how long the lock lasts between renewals: 1 to 250 s, by default 30 s. If the process dies, its
+	// lock is freed within the lease plus an eighth.
 	Lease time.Duration
-	// Prefix stands before each name in its key.
+	// Prefix is prepended to the name of a job or election to form its key. It is empty by default.
 	Prefix string
-	// Logger gets lost holds and failed calls, because gocron discards them. The default is slog.Default().
+	// Logger reports lost locks and failed calls, because gocron discards those errors. The default is
+	// slog.Default().
 	Logger *slog.Logger
 }
 
-// Work is a job. Its context ends with the hold, with ticketing.ErrLeaseEnded as its cause. The ticket has
-// the fencing token.
+// Work is the function that a job runs under its lock. If the lock is lost or HoldMax is reached, ctx is
+// cancelled with the cause [ticketing.ErrLeaseEnded]. Send ticket.Token() with every write.
 type Work func(ctx context.Context, ticket *ticketing.Ticket) error
 
-// holds takes long holds and reports their faults.
+// holds acquires and releases locks for a Locker or an Elector, and logs failures.
 type holds struct {
 	Options
 	broker   *ticketing.Broker
-	retrying chan struct{} // Has an element for each job that retries at the pending limit.
+	retrying chan struct{} // A semaphore for the jobs that are retrying at the broker's pending limit.
 }
 
 func newHolds(broker *ticketing.Broker, options Options) (holds, error) {
@@ -83,7 +89,8 @@ func checkTime(name string, value, least, most time.Duration) error {
 	return nil
 }
 
-// acquire waits its turn if many jobs are due at once. It returns ErrTaken if the wait ends, and logs other errors.
+// acquire acquires a lock, and retries for a while if the broker is at its pending limit. It turns a timeout
+// into ErrTaken, and logs all other errors except cancellation.
 func (h holds) acquire(ctx context.Context, key string, options ticketing.AcquireOptions) (*ticketing.Ticket, error) {
 	ticket, err := h.broker.Acquire(ctx, key, options)
 	if errors.Is(err, ticketing.ErrClientCapacity) {
@@ -98,15 +105,16 @@ func (h holds) acquire(ctx context.Context, key string, options ticketing.Acquir
 	return ticket, err
 }
 
-// acquireInTurn repeats an acquire that has met the pending limit, for up to turnWaitMax.
+// acquireInTurn retries an acquire for up to turnWaitMax while it fails with ErrClientCapacity.
 func (h holds) acquireInTurn(ctx context.Context, key string, options ticketing.AcquireOptions) (*ticketing.Ticket, error) {
-	// A full broker refuses even a cancelled call, so giving up with ctx would log a shutdown as an overload.
+	// Keep retrying even if ctx ends. A full broker returns ErrClientCapacity for a cancelled call too, so
+	// stopping early would log a shutdown as an overload.
 	turn, cancel := context.WithTimeout(context.Background(), turnWaitMax)
 	defer cancel()
 	select {
 	case h.retrying <- struct{}{}:
 		defer func() { <-h.retrying }()
-	case <-turn.Done(): // A last attempt gives the error.
+	case <-turn.Done(): // Time is up, but the loop below still makes one attempt.
 	}
 	for {
 		ticket, err := h.broker.Acquire(ctx, key, options)
@@ -117,11 +125,11 @@ func (h holds) acquireInTurn(ctx context.Context, key string, options ticketing.
 	}
 }
 
-// held is a long hold whose end is logged, unless its release comes first.
+// held is a long hold with a watcher that logs an error if the hold ends before it is released.
 type held struct {
 	ticket  *ticketing.Ticket
 	unwatch context.CancelFunc
-	watched chan struct{} // Closed when an end has been logged, or will not be.
+	watched chan struct{} // Closed when the watcher has finished, including any logging.
 }
 
 func (h holds) watch(ticket *ticketing.Ticket) *held {
@@ -137,14 +145,15 @@ func (h holds) watch(ticket *ticketing.Ticket) *held {
 	return &held{ticket, unwatch, watched}
 }
 
-// release waits for the release even if ctx has ended, because a scheduler that stops cancels it.
+// release releases the lock and waits for the result. It ignores the cancellation of ctx, because gocron cancels
+// that context when the scheduler stops.
 func (h holds) release(ctx context.Context, lock *held) error {
 	lock.unwatch()
 	<-lock.watched
 	wasValid := lock.ticket.Remaining() > 0
 	err := lock.ticket.Release(context.WithoutCancel(ctx))
 	if wasValid && errors.Is(err, ticketing.ErrNotHeld) && adapter.MayHaveReleased(lock.ticket) {
-		return nil // Only the answer to the release was lost.
+		return nil // An earlier attempt probably released the lock, and its reply was lost.
 	}
 	if err != nil && wasValid {
 		h.Logger.Error("ticketing: the release has failed", "key", lock.ticket.Key(), "token", lock.ticket.Token(), "error", err)
@@ -152,7 +161,7 @@ func (h holds) release(ctx context.Context, lock *held) error {
 	return err
 }
 
-// run runs work under the hold. It fails with ticketing.ErrLeaseEnded if the hold has ended first.
+// run calls work under the lock. It returns ticketing.ErrLeaseEnded if the hold ends before work returns.
 func run(ctx context.Context, lock *held, work Work) error {
 	if lock == nil {
 		return ErrNoLock

@@ -4,8 +4,8 @@ import "ticketing.example/ticketing-client"
 
 const markerSuffix = "#min"
 
-// Key returns the key of the lock for a name. All Ticketing adapters use this rule: space, LF, CR, %
-// and # are percent-encoded, and a result above 124 bytes is cut and ends with # and its SHA-256.
+// Key returns the key that a Locker or an Elector locks for a name. It joins prefix and name, and then escapes
+// and shortens the result with [ticketing.KeyForName].
 func Key(prefix, name string) (string, error) {
 	return ticketing.KeyForName(prefix + name)
 }

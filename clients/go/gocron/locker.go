@@ -17,14 +17,16 @@ type Locker struct {
 	holdMin time.Duration
 
 	mu      sync.Mutex
-	running map[string]*held // By name. Nil while the lock is being acquired.
+	running map[string]*held // The locks of running jobs, by name. An entry is nil while its lock is being acquired.
 }
 
 var _ gocron.Locker = (*Locker)(nil)
 
-// NewLocker returns a Locker. For holdMin after a run has begun, no host begins the same job again, even if
-// that run has ended. It must exceed the difference between the hosts' clocks, and should be at most 0.8 of
-// the shortest period of a job: whole seconds, from 1 s to 30 days.
+// NewLocker returns a Locker, or [ticketing.ErrInvalidInput] if an argument is invalid.
+//
+// holdMin is the minimum hold: for this long after a run starts, no host starts the same job again, even if the
+// run has finished. It must be whole seconds, from 1 s to 30 days. Choose more than the difference between your
+// hosts' clocks, and at most 80 % of the shortest interval between a job's runs.
 func NewLocker(broker *ticketing.Broker, holdMin time.Duration, options Options) (*Locker, error) {
 	holds, err := newHolds(broker, options)
 	if err := errors.Join(err, checkTime("holdMin", holdMin, time.Second, holdMaxMax)); err != nil {
@@ -33,15 +35,16 @@ func NewLocker(broker *ticketing.Broker, holdMin time.Duration, options Options)
 	return &Locker{holds: holds, holdMin: holdMin, running: make(map[string]*held)}, nil
 }
 
-// Lock implements gocron.Locker. It does not wait: the error is ErrTaken if the job runs somewhere, or began
-// within the minimum hold. Any other error is the client's, such as ticketing.ErrHoldRefused.
+// Lock implements gocron.Locker. Instead of waiting for the lock, it returns [ErrTaken] if the job is running
+// somewhere or started less than holdMin ago. Other errors are those of [ticketing.Broker.Acquire], such as
+// [ticketing.ErrHoldRefused].
 func (l *Locker) Lock(ctx context.Context, name string) (gocron.Lock, error) {
 	key, err := Key(l.holds.Prefix, name)
 	if err != nil {
 		l.holds.Logger.Error("ticketing: the job is skipped", "error", err)
 		return nil, err
 	}
-	// A run that has lost its hold may still go on in this process.
+	// Check this process first, because an earlier run may still be working after losing its lock.
 	if !l.enter(name) {
 		return nil, ErrTaken
 	}
@@ -56,8 +59,9 @@ func (l *Locker) Lock(ctx context.Context, name string) (gocron.Lock, error) {
 	return &jobLock{locker: l, name: name, lock: lock}, nil
 }
 
-// Task returns a task that runs work under the lock of the job with this name. The task fails with
-// ticketing.ErrLeaseEnded if the hold ends before the work.
+// Task wraps work in a gocron task that runs under the job's lock. Give the job the same name with
+// gocron.WithName, or the task fails with [ErrNoLock]. If the lock is lost or HoldMax is reached before work
+// returns, the task fails with [ticketing.ErrLeaseEnded].
 func (l *Locker) Task(name string, work Work) gocron.Task {
 	return gocron.NewTask(func(ctx context.Context) error {
 		l.mu.Lock()
@@ -80,17 +84,18 @@ func (l *Locker) acquire(ctx context.Context, key string) (*held, error) {
 		err = ticketing.ErrInsufficientLease
 	}
 	if err != nil {
-		_ = l.holds.release(ctx, lock) // It logs its error.
+		_ = l.holds.release(ctx, lock) // A failed release is already logged.
 		return nil, err
 	}
 	return lock, nil
 }
 
-// mark holds a second key for the minimum hold. If the process ends before, the marker ends with its lease.
+// mark locks a second key, the marker, for holdMin, so that the job cannot start again in that time. If the
+// process exits earlier, the marker stays locked until its lease expires.
 func (l *Locker) mark(ctx context.Context, key string) error {
 	lease, holdMax := l.holdMin, time.Duration(0)
 	if lease > leaseMax {
-		// The bound lies beyond the release, so only a loss is logged.
+		// Let HoldMax outlast the planned release, so that the watcher doesn't log a normal end as an error.
 		lease, holdMax = leaseMax, min(l.holdMin+leaseMax, holdMaxMax)
 	}
 	marker, err := l.holds.acquire(ctx, key+markerSuffix, ticketing.AcquireOptions{Lease: lease, HoldMax: holdMax})

@@ -11,18 +11,19 @@ import (
 )
 
 const (
-	// startMax is the time for the server to print its URL.
+	// startMax is how long the server may take to print its URL.
 	startMax = 30 * time.Second
-	// stopMax is the time for it to end, before it is killed.
+	// stopMax is how long the server may take to exit before it is killed.
 	stopMax = 5 * time.Second
-	// outputSizeBytesMax limits what is kept of its first line, and of the end of its standard error.
+	// outputSizeBytesMax limits how much is kept of the server's first line of output and of its standard error.
 	outputSizeBytesMax = 64 << 10
 
 	urlPrefix = "TICKETING_URL="
 	remedy    = "install it, for example with `pip install ticketing-server`, and put it on the PATH or give its path to WithProgram"
 )
 
-// run starts the program and waits for its URL. stop returns when the process has ended.
+// run starts the server and waits until it prints its URL. The returned function stops the server and waits for
+// it to exit.
 func run(s settings, arguments []string) (url string, stop func(), err error) {
 	running, cancel := context.WithCancel(context.Background())
 	command := exec.CommandContext(running, s.program, arguments...)
@@ -32,7 +33,7 @@ func run(s settings, arguments []string) (url string, stop func(), err error) {
 	if err == nil {
 		command.Cancel = func() error {
 			input.Close()
-			return command.Process.Signal(syscall.SIGTERM) // Windows refuses it, and the end of the input is enough.
+			return command.Process.Signal(syscall.SIGTERM) // This fails on Windows, where closing stdin is enough.
 		}
 		err = command.Start()
 	}
@@ -68,7 +69,7 @@ func run(s settings, arguments []string) (url string, stop func(), err error) {
 	return "", nil, fmt.Errorf("`%s dev` %s; its standard error:\n%s", s.program, fault, log.bytes)
 }
 
-// firstLine keeps the first line of what is written, and drops the rest.
+// firstLine is an io.Writer that keeps the first line and discards the rest.
 type firstLine struct {
 	line       []byte
 	isComplete bool
@@ -86,7 +87,7 @@ func (f *firstLine) Write(data []byte) (int, error) {
 	return len(data), nil
 }
 
-// tail keeps the end of what is written.
+// tail is an io.Writer that keeps the last outputSizeBytesMax bytes.
 type tail struct{ bytes []byte }
 
 func (t *tail) Write(data []byte) (int, error) {

@@ -23,25 +23,26 @@ type settings struct {
 	program        string
 	nodes          int
 	tls, longHolds bool
-	// Tests have shorter ones.
+	// How long the server may take to start and to stop. Tests shorten these timeouts.
 	startMax, stopMax time.Duration
 }
 
 // WithNodes starts a cluster of 3 or 5 nodes. The default, 1, is a single server.
 func WithNodes(count int) Option { return func(s *settings) { s.nodes = count } }
 
-// WithTLS turns on TLS, with an authority of the server's own.
+// WithTLS makes the server use TLS with a temporary CA, and require a client token. [Server.URL] includes the
+// token and the CA's path.
 func WithTLS() Option { return func(s *settings) { s.tls = true } }
 
-// WithLongHolds allows long holds.
+// WithLongHolds makes the server allow long holds, which you need to acquire with HoldMax.
 func WithLongHolds() Option { return func(s *settings) { s.longHolds = true } }
 
-// WithProgram gives the path of ticketing-server.
+// WithProgram sets the path of the ticketing-server executable. By default, it is looked up on the PATH.
 func WithProgram(path string) Option { return func(s *settings) { s.program = path } }
 
 // Server is a running server or cluster on free loopback ports. It is safe for concurrent use.
 type Server struct {
-	url  func() string // Package fmt shows no function's value, and the URL may have a token.
+	url  func() string // A function, so that printing a Server doesn't reveal the token in the URL.
 	stop func()
 
 	mu       sync.Mutex
@@ -49,7 +50,7 @@ type Server struct {
 	brokers  []*ticketing.Broker
 }
 
-// Start starts a server that ends with the test. The test fails if the server does not start.
+// Start starts a server, and stops it when the test ends. The test fails if the server does not start.
 func Start(t testing.TB, options ...Option) *Server {
 	t.Helper()
 	s, err := New(options...)
@@ -60,9 +61,9 @@ func Start(t testing.TB, options ...Option) *Server {
 	return s
 }
 
-// New starts a server that many tests can share, for example in TestMain. It returns when the server
-// grants locks. If the server ends first or takes 30 s, the error has its standard error. The server ends
-// with Close, and with this process at the latest.
+// New starts a server that many tests can share, for example in TestMain, and waits until it can grant locks. If
+// the server exits or isn't ready within 30 s, the error includes what it wrote to standard error. The server
+// runs until you call [Server.Close] or this process exits.
 func New(options ...Option) (*Server, error) {
 	s := settings{program: "ticketing-server", nodes: 1, startMax: startMax, stopMax: stopMax}
 	for _, option := range options {
@@ -90,10 +91,11 @@ func New(options ...Option) (*Server, error) {
 	return &Server{url: func() string { return url }, stop: stop}, nil
 }
 
-// URL returns the value for TICKETING_URL or ticketing.FromURL. It may have a token.
+// URL returns the server's URL, for TICKETING_URL or [ticketing.FromURL]. With TLS, it contains the client
+// token.
 func (s *Server) URL() string { return s.url() }
 
-// Broker returns a new broker, which is closed with the test, or with the server if that is earlier.
+// Broker returns a new broker for this server. The broker is closed when the test ends or the server is closed.
 func (s *Server) Broker(t testing.TB, options ...ticketing.Option) *ticketing.Broker {
 	t.Helper()
 	s.mu.Lock()
@@ -110,7 +112,8 @@ func (s *Server) Broker(t testing.TB, options ...ticketing.Option) *ticketing.Br
 	return broker
 }
 
-// closeBroker also forgets the broker, because one of a testing/synctest bubble must not be used outside.
+// closeBroker closes the broker and removes it from the list. Server.Close must not close it again, because a
+// broker from a testing/synctest bubble cannot be used outside that bubble.
 func (s *Server) closeBroker(broker *ticketing.Broker) {
 	broker.Close()
 	s.mu.Lock()

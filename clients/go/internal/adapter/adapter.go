@@ -1,4 +1,4 @@
-// Package adapter gives this project's adapters what they need of a ticket beyond the public API.
+// Package adapter gives this project's adapters access to ticket state that is not in the public API.
 package adapter
 
 // MayHaveReleased reports whether a release that ended with ErrNotHeld had an earlier attempt, which may

@@ -2,7 +2,7 @@ package wire
 
 import "slices"
 
-// nameID is the request id of the client's name.
+// nameID is the id of the request that sends the client's name.
 const nameID = 1
 
 // Exchange numbers the requests of one session and matches replies to them. T identifies a request
@@ -20,14 +20,14 @@ type entry[T any] struct {
 	owner T
 }
 
-// NewExchange returns an exchange for a new session. voters is the number of slots, 0 in single
-// mode.
+// NewExchange returns an exchange for a new session. voters is the number of nodes in the cluster, or 0 for a
+// single server.
 func NewExchange[T any](voters int) *Exchange[T] {
 	return &Exchange[T]{voters: voters, outstanding: make(map[uint64]entry[T])}
 }
 
-// Send appends the request's frame to dst and stores its owner until the answer. It returns the
-// request's id too.
+// Send appends the request's frame to dst, and returns the extended slice and the request's id. It remembers
+// owner, which Receive passes back with the reply.
 func (x *Exchange[T]) Send(dst []byte, request *Request, owner T) ([]byte, uint64) {
 	x.lastID++
 	x.outstanding[x.lastID] = entry[T]{request.Kind, owner}
@@ -96,7 +96,8 @@ func (x *Exchange[T]) Receive(data []byte, answered func(T, Reply), announced fu
 	return nil
 }
 
-// discardNameAnswer returns an error unless the reply is the one valid answer to the client's name.
+// discardNameAnswer handles a reply that matches no outstanding request. That is an error, unless it is the
+// first reply to the request from SendName.
 func (x *Exchange[T]) discardNameAnswer(reply Reply) error {
 	if reply.ID != nameID || !x.isNameUnanswered {
 		return ErrUnknownID

@@ -1,5 +1,5 @@
-// Package wire encodes requests, decodes replies and matches the two. It does no I/O and reads no
-// clock.
+// Package wire encodes requests, decodes replies and matches the two. It reads no clock, and does no I/O except
+// in the handshake.
 //
 // Comments cite sections of the protocol page by their titles.
 package wire
@@ -38,7 +38,7 @@ const (
 	HelloSizeBytes = 28
 	// NonceSizeBytes is the size of the nonce at the end of the hello.
 	NonceSizeBytes = 16
-	// ProofSizeBytes is the size of the client's answer to it.
+	// ProofSizeBytes is the size of the proof with which the client answers the hello.
 	ProofSizeBytes = 32
 
 	// ReplySizeBytesMax is the size of the longest reply frame: head, request id u64, token u64.
@@ -46,6 +46,7 @@ const (
 	// RequestSizeBytesMax is the size of the longest request frame, the release of the largest set.
 	RequestSizeBytesMax = HeadSizeBytes + 17 + SetKeyCountMax*(1+KeySizeBytesMax)
 
-	// NoSlot means that no leader is known in replies, and single mode in a hello.
+	// NoSlot is the slot number that a single server sends in its hello. In a reply, it means that no leader is
+	// known.
 	NoSlot = 255
 )

@@ -36,7 +36,7 @@ const (
 	BadToken      = 7
 )
 
-// refusable contains, for each code, the requests that it may answer.
+// refusable lists, for each error code, the opcodes of the requests that a server may refuse with it.
 var refusable = [...]string{
 	BadKey: "ARSG", BadLease: "AS", NotActive: "ARSG", NoLeader: "ARSG",
 	BadKeySet: "SG", GroupMismatch: "RG", BadToken: "RG",
@@ -53,18 +53,18 @@ var (
 	ErrNotInCluster  = errors.New("leader announcement outside cluster mode")
 	ErrUnknownID     = errors.New("reply to an unknown or answered request id")
 	ErrWrongKind     = errors.New("reply of the wrong kind")
-	// ErrLeaderChanged means that the node was the leader when it received an acquire, but no longer
-	// is. The acquire stays without an answer.
+	// ErrLeaderChanged means that the node lost its leadership after it received an acquire. The acquire's
+	// outcome is unknown, so it stays outstanding.
 	ErrLeaderChanged = errors.New("the cluster's leader has changed")
 )
 
 // Reply is a reply frame. Fields that its opcode does not have are zero.
 type Reply struct {
 	Op    Op
-	ID    uint64 // All but Leader.
-	Token uint64 // Granted, GrantedSet.
-	Slot  uint8  // Moved, Leader. NoSlot if no leader is known.
-	Code  uint8  // Refused.
+	ID    uint64 // The id of the request that is answered. A Leader reply has none.
+	Token uint64 // The fencing token, in Granted and GrantedSet.
+	Slot  uint8  // The leader's slot, in Moved and Leader. NoSlot if no leader is known.
+	Code  uint8  // The error code, in Refused.
 }
 
 // Answers returns whether the reply may answer a request of that kind.
@@ -84,8 +84,9 @@ func (r Reply) Answers(kind Kind) bool {
 	return false
 }
 
-// DecodeReply decodes the reply frame at the start of data and returns its size, 0 if it is
-// incomplete. voters is the number of slots, 0 in single mode. An error ends the session.
+// DecodeReply decodes the reply frame at the start of data, and returns it with its size in bytes. The size is 0
+// if the frame is incomplete. voters is the number of nodes in the cluster, or 0 for a single server. After an
+// error, the session must end.
 func DecodeReply(data []byte, voters int) (Reply, int, error) {
 	if len(data) == 0 {
 		return Reply{}, 0, nil

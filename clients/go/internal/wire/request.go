@@ -16,7 +16,7 @@ const (
 	ReleaseSet Kind = 'G'
 )
 
-// AcquireKind returns the kind that acquires that many keys.
+// AcquireKind returns Acquire for one key, and AcquireSet for several.
 func AcquireKind(keyCount int) Kind {
 	if keyCount > 1 {
 		return AcquireSet
@@ -24,7 +24,7 @@ func AcquireKind(keyCount int) Kind {
 	return Acquire
 }
 
-// ReleaseKind returns the kind that releases that many keys.
+// ReleaseKind returns Release for one key, and ReleaseSet for several.
 func ReleaseKind(keyCount int) Kind {
 	if keyCount > 1 {
 		return ReleaseSet
@@ -35,29 +35,29 @@ func ReleaseKind(keyCount int) Kind {
 // IsAcquire returns whether the request is an acquire.
 func (k Kind) IsAcquire() bool { return k == Acquire || k == AcquireSet }
 
-// Request is a request with valid values. It gets its id when it is sent.
+// Request is a request whose values have already been validated. It gets its id when it is sent.
 type Request struct {
 	Kind  Kind
-	Wait  uint8  // Acquire, AcquireSet: seconds.
-	Lease uint8  // Acquire, AcquireSet: seconds.
-	Token uint64 // Release, ReleaseSet.
+	Wait  uint8  // How long an acquire may queue, in seconds.
+	Lease uint8  // The lease that an acquire asks for, in seconds.
+	Token uint64 // The fencing token of the lock to release or renew. Withdrawals and hints reuse the field.
 	Keys  []string
 }
 
-// WithdrawalKey returns the key of the Release that withdraws an acquire. Its token is the acquire's
-// id, and the nonce is that of the connection that carried the acquire. Protocol, "Withdraw".
+// WithdrawalKey returns the special key that turns a Release into a withdrawal. Pass the nonce of the connection
+// that carried the acquire, and use the acquire's id as the Release's token. Protocol, "Withdraw".
 func WithdrawalKey(nonce Nonce) string { return "\x00" + hex.EncodeToString(nonce[:]) }
 
-// HintSizeBytes is the size of a hint's frame.
+// HintSizeBytes is the frame size of a queue position hint.
 const HintSizeBytes = 28
 
-// Hint returns the queue position hint, a Release that lets the acquire with the next id keep its place.
-// The times are in microseconds: when that acquire was first sent, and now.
+// Hint returns a queue position hint: a special Release that lets the acquire sent right after it keep its
+// earlier place in the queue. first is when that acquire was first sent. Both times are in microseconds.
 func Hint(first, now uint64) Request {
 	return Request{Kind: Release, Token: first, Keys: []string{string(binary.BigEndian.AppendUint64([]byte{' '}, now))}}
 }
 
-// Renewal returns the ReleaseSet that renews the lease of a grant. The key is the grant's first.
+// Renewal returns the special ReleaseSet that renews a lock's lease. For a set, pass its first key.
 func Renewal(token uint64, key string) Request {
 	return Request{Kind: ReleaseSet, Token: token, Keys: []string{" ", key}}
 }
