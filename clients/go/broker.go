@@ -49,10 +49,12 @@ func Open(address string, options ...Option) (*Broker, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	b := newBroker(settings)
 	for i := 0; i < connectionsSingle; i++ {
 		b.addConnection(settings.addresses[0], wire.Single())
 	}
+
 	b.start()
 	return b, nil
 }
@@ -68,10 +70,12 @@ func OpenCluster(fingerprint Fingerprint, addresses []string, options ...Option)
 	if err != nil {
 		return nil, err
 	}
+
 	b := newBroker(settings)
 	for _, address := range settings.addresses {
 		b.addConnection(address, wire.Member(fingerprint, len(addresses)))
 	}
+
 	b.start()
 	return b, nil
 }
@@ -86,6 +90,7 @@ func newBroker(settings *settings) *Broker {
 	}
 	b.ended, b.terminate = context.WithCancel(context.Background())
 	b.open, b.endOpen = context.WithCancel(context.Background())
+
 	b.hintClock.origin = time.Now()
 	warnOfFakeTime(b.hintClock.origin)
 	return b
@@ -141,6 +146,7 @@ func (b *Broker) Ready(ctx context.Context) error {
 		case session != nil:
 			return nil
 		}
+
 		select {
 		case <-usable:
 		case <-ctx.Done():
@@ -167,16 +173,19 @@ func (b *Broker) Close() error {
 		b.checkDrained()
 	}
 	b.mu.Unlock()
+
 	if !first {
 		<-b.closed
 		return nil
 	}
+
 	timer := time.NewTimer(b.settings.timing.closeDrain)
 	defer timer.Stop()
 	select {
 	case <-b.drained:
 	case <-timer.C:
 	}
+
 	b.terminate()
 	finished := make(chan struct{})
 	go func() {
@@ -185,6 +194,7 @@ func (b *Broker) Close() error {
 		close(finished)
 	}()
 	wait(context.Background(), b.settings.timing.stallGrace, finished)
+
 	close(b.closed)
 	return nil
 }
@@ -228,9 +238,11 @@ func (b *Broker) forget(r *request) {
 func (b *Broker) enterRelease() bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
+
 	if b.isClosing && (b.isDrained || b.ended.Err() != nil) {
 		return false
 	}
+
 	b.pending++
 	return true
 }

@@ -31,6 +31,7 @@ func clientNameOfProcess() (string, error) {
 	if text, isSet := os.LookupEnv(string(variableClientName)); isSet {
 		return variableClientName.parseClientName(text)
 	}
+
 	// If a sandbox hides the host name or the executable's path, that part of the name becomes "-". Don't use
 	// os.Args[0]: some programs shift os.Args, so it could be a secret argument.
 	host, _ := os.Hostname()
@@ -46,6 +47,7 @@ func (s source) parseClientName(text string) (string, error) {
 		return "", s.fault("a client name is 1 to %d bytes of UTF-8 and not a URL; give such a name, or %s to send no name",
 			wire.ClientNameSizeBytesMax, clientNameOff)
 	}
+
 	if strings.EqualFold(name, clientNameOff) {
 		return clientNameOff, nil
 	}

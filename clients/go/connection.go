@@ -50,6 +50,7 @@ func (c *connection) trouble() error {
 	default:
 		return *before
 	}
+
 	if before == nil {
 		return now
 	}
@@ -65,12 +66,14 @@ func (c *connection) run(ctx context.Context) {
 			err = c.serve(ctx, session)
 			backoff.sessionLasted(time.Since(began))
 		}
+
 		failure := err
 		c.lastFailure.Store(&failure)
 		if ctx.Err() != nil {
 			err = ErrClosed
 		}
 		c.broker.settings.listener.disconnected(c.address, err)
+
 		if !c.rest(ctx, backoff.next()) {
 			return
 		}
@@ -84,6 +87,7 @@ func (c *connection) rest(ctx context.Context, pause time.Duration) bool {
 	case <-c.leaderHint: // Discard a hint that arrived before the pause.
 	default:
 	}
+
 	least := min(pause, c.broker.settings.timing.backoffMin)
 	return wait(ctx, least, nil) && wait(ctx, pause-least, c.leaderHint)
 }
@@ -93,6 +97,7 @@ func (c *connection) rest(ctx context.Context, pause time.Duration) bool {
 func wait(ctx context.Context, duration time.Duration, early <-chan struct{}) bool {
 	timer := time.NewTimer(duration)
 	defer timer.Stop()
+
 	select {
 	case <-timer.C:
 		return true
@@ -143,6 +148,7 @@ func (c *connection) connect(ctx context.Context) (*session, error) {
 	}
 	stop := context.AfterFunc(ctx, func() { tcp.Close() })
 	defer stop()
+
 	conn := tcp
 	if settings.tls != nil {
 		config := settings.tls.Clone()
@@ -151,6 +157,7 @@ func (c *connection) connect(ctx context.Context) (*session, error) {
 		}
 		conn = tls.Client(conn, config)
 	}
+
 	nonce, err := c.handshake(conn)
 	if err != nil {
 		conn.Close()
@@ -164,11 +171,13 @@ func (c *connection) handshake(conn net.Conn) (nonce wire.Nonce, err error) {
 	if err := conn.SetDeadline(time.Now().Add(settings.timing.handshake)); err != nil {
 		return nonce, err
 	}
+
 	if secured, ok := conn.(*tls.Conn); ok {
 		if err := secured.Handshake(); err != nil {
 			return nonce, fmt.Errorf("TLS: %w", withCertificateRemedy(err))
 		}
 	}
+
 	var slot uint8
 	c.awaitsFirstByte.Store(settings.tls == nil)
 	nonce, err = c.identity.Handshake(greeting{conn, &c.awaitsFirstByte}, settings.token, func(named uint8) error {
@@ -178,6 +187,7 @@ func (c *connection) handshake(conn net.Conn) (nonce wire.Nonce, err error) {
 	if c.awaitsFirstByte.Swap(false) && errors.Is(err, os.ErrDeadlineExceeded) {
 		return nonce, fmt.Errorf("no hello within %v: %s", settings.timing.handshake, noHelloHint)
 	}
+
 	if err == nil || errors.Is(err, wire.ErrRefused) {
 		c.broker.router.refused.Store(err != nil)
 	}
@@ -187,6 +197,7 @@ func (c *connection) handshake(conn net.Conn) (nonce wire.Nonce, err error) {
 	if err != nil {
 		return nonce, err
 	}
+
 	return nonce, c.claim(slot, true) // Another connection may have got the slot meanwhile.
 }
 
@@ -214,10 +225,12 @@ func (c *connection) claim(slot uint8, serves bool) error {
 func (c *connection) serve(ctx context.Context, session *session) error {
 	stop := context.AfterFunc(ctx, func() { session.conn.Close() })
 	defer stop()
+
 	session.sendName()
 	c.broker.settings.listener.connected(c.address)
 	c.current.Store(session)
 	c.broker.router.announceUsable()
+
 	return session.serve()
 }
 

@@ -50,6 +50,7 @@ func (d *dialer) dial(ctx context.Context) (net.Conn, error) {
 	if _, err := netip.ParseAddr(d.host); err == nil {
 		return d.connectToAny(ctx, []string{d.host})
 	}
+
 	addresses, err := d.lookUp(ctx)
 	if err != nil {
 		return nil, err
@@ -67,10 +68,12 @@ func (d *dialer) lookUp(ctx context.Context) ([]string, error) {
 			result <- lookupResult{addresses, err}
 		}(d.lookup)
 	}
+
 	d.isLookingUp.Store(true)
 	defer d.isLookingUp.Store(false)
 	limit := time.NewTimer(d.settings.timing.lookup)
 	defer limit.Stop()
+
 	select {
 	case result := <-d.lookup:
 		d.lookup = nil
@@ -98,6 +101,7 @@ func (d *dialer) connectToAny(ctx context.Context, untried []string) (net.Conn, 
 			}
 		}
 	}()
+
 	var firstErr error
 	for running+len(untried) > 0 {
 		var next <-chan time.Time
@@ -105,6 +109,7 @@ func (d *dialer) connectToAny(ctx context.Context, untried []string) (net.Conn, 
 			go func(host string) { results <- d.connect(ctx, host) }(untried[0])
 			running, untried, next = running+1, untried[1:], time.After(d.settings.timing.nextAddress)
 		}
+
 		select {
 		case <-next:
 		case result := <-results:
@@ -117,6 +122,7 @@ func (d *dialer) connectToAny(ctx context.Context, untried []string) (net.Conn, 
 			}
 		}
 	}
+
 	return nil, firstErr
 }
 

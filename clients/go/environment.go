@@ -26,6 +26,7 @@ func (e environment) target() (target, error) {
 	if err != nil {
 		return target{}, err
 	}
+
 	text, hasURL := e(string(variableURL))
 	if !hasURL {
 		if given.addresses == nil {
@@ -36,6 +37,7 @@ func (e environment) target() (target, error) {
 		}
 		return given, nil
 	}
+
 	t, err := variableURL.parseURL(text)
 	if err != nil {
 		return target{}, err
@@ -43,6 +45,7 @@ func (e environment) target() (target, error) {
 	if name := t.contradiction(given); name != "" {
 		return target{}, invalidf("%s contradicts %s; remove one of them", name, variableURL)
 	}
+
 	t.domain, t.tls = either(t.domain, given.domain), either(given.tls, t.tls)
 	t.token, t.tokenFile = either(t.token, given.token), either(t.tokenFile, given.tokenFile)
 	t.ca, t.serverName = either(t.ca, given.ca), either(t.serverName, given.serverName)
@@ -68,6 +71,7 @@ func (e environment) withoutURL() (t target, err error) {
 		return text
 	}
 	same := func(text string) string { return text }
+
 	t = target{
 		source:     variableAddresses,
 		token:      read(variableToken, same),
@@ -77,6 +81,7 @@ func (e environment) withoutURL() (t target, err error) {
 		serverName: read(variableServerName, cleaned),
 	}
 	hosts, digits := read(variableAddresses, cleaned), read(variableFingerprint, cleaned)
+
 	switch {
 	case err != nil:
 		return target{}, err
@@ -91,6 +96,7 @@ func (e environment) withoutURL() (t target, err error) {
 			return target{}, err
 		}
 	}
+
 	if digits != "" {
 		t.domain, err = variableFingerprint.parseDomain(digits)
 	}

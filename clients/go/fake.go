@@ -60,8 +60,10 @@ func (f *fake) release(ctx context.Context) error {
 	if f == nil {
 		return ErrNotHeld
 	}
+
 	f.mu.Lock()
 	defer f.mu.Unlock()
+
 	if !f.hasEnded && f.onRelease != nil {
 		f.result = f.onRelease(ctx)
 		f.hasEnded = f.result == nil || errors.Is(f.result, ErrNotHeld)

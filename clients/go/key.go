@@ -30,6 +30,7 @@ func KeyForName(name string) (string, error) {
 	if len(key) <= nameKeySizeBytesMax {
 		return key, nil
 	}
+
 	size := nameHeadSizeBytesMax
 	for !utf8.RuneStart(key[size]) {
 		size--

@@ -28,6 +28,7 @@ func (s *session) learn(r *request, reply wire.Reply) {
 	if proves(op) && r.sentAt.After(s.provenAt) {
 		s.provenAt = r.sentAt
 	}
+
 	if r == s.probe {
 		s.probe = nil
 		// Keep probing a node that isn't the leader now, because it may become the leader later.
@@ -36,6 +37,7 @@ func (s *session) learn(r *request, reply wire.Reply) {
 		}
 		s.hasStoppedProbing = s.hasStoppedProbing || op != wire.Released
 	}
+
 	if r.isWithdrawal {
 		s.confirmsWithdrawals = op == wire.Released
 		s.keepsOrder = s.keepsOrder || s.confirmsWithdrawals
@@ -70,6 +72,7 @@ func (s *session) isOverdue(r *request, now time.Time) bool {
 func (s *session) watch() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	now := time.Now()
 	var first *request
 	isSilent := s.probe != nil && s.isOverdue(s.probe, now)
@@ -82,6 +85,7 @@ func (s *session) watch() {
 		}
 		isSilent = isSilent || s.isOverdue(r, now)
 	})
+
 	if first == nil || s.ended {
 		s.watcher = nil
 		return
@@ -89,6 +93,7 @@ func (s *session) watch() {
 	if isSilent {
 		s.suspect(readerDelayMax, livenessCheck{}) // If the process was paused, the reply may just be unread.
 	}
+
 	interval := s.connection.broker.settings.timing.probe
 	left := interval - now.Sub(s.notGrantedAt(first))
 	if left <= 0 {

@@ -56,6 +56,7 @@ func (l *Listener) acquireEnded(keys []string, err error, began time.Time) {
 	if l == nil {
 		return
 	}
+
 	defer logPanic()
 	switch waited := time.Since(began); {
 	case err == nil && l.Acquired != nil:

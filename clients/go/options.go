@@ -27,6 +27,7 @@ func ParseFingerprint(digits string) (Fingerprint, error) {
 		return fingerprint, invalidf("fingerprint %q: it must be %d hexadecimal digits, as the server prints it",
 			digits, 2*len(fingerprint))
 	}
+
 	copy(fingerprint[:], decoded)
 	return fingerprint, nil
 }
@@ -125,17 +126,20 @@ func newSettings(addresses []string, domain Domain, options []Option) (*settings
 		network:      networkDefault,
 		clocks:       readClocks,
 	}
+
 	for _, option := range options {
 		if err := option(s); err != nil {
 			return nil, err
 		}
 	}
+
 	if s.clientName == "" {
 		var err error
 		if s.clientName, err = clientNameOfProcess(); err != nil {
 			return nil, err
 		}
 	}
+
 	for i, address := range s.addresses {
 		// Reject a URL first, because it may contain a token and the errors below quote the address.
 		if strings.Contains(address, ":/") || strings.ContainsAny(address, "@?") {
@@ -144,6 +148,7 @@ func newSettings(addresses []string, domain Domain, options []Option) (*settings
 		if strings.Contains(address, ";") {
 			return nil, invalidf("address %q: %s, and give each to OpenCluster by itself", address, semicolonFault)
 		}
+
 		address = withPort(strings.TrimSpace(address))
 		s.addresses[i] = address
 		host, err := splitAddress(address)
@@ -155,6 +160,7 @@ func newSettings(addresses []string, domain Domain, options []Option) (*settings
 				"only loopback addresses work without one", address)
 		}
 	}
+
 	return s, nil
 }
 
@@ -173,10 +179,12 @@ func splitAddress(address string) (host string, err error) {
 	if ip, err := netip.ParseAddr(address); err == nil && ip.Is6() {
 		return "", fmt.Errorf("address %q: put an IPv6 address in brackets, such as [::1]:%s", address, portDefault)
 	}
+
 	host, port, err := net.SplitHostPort(address)
 	if err != nil {
 		return "", fmt.Errorf("%w; %s", err, remedy)
 	}
+
 	if host == "" || strings.ContainsAny(host, ", /\t\r\n") {
 		return "", fmt.Errorf("address %q: the host is invalid; %s", address, remedy)
 	}

@@ -49,11 +49,13 @@ func (w *outageWatch) check(now time.Time) {
 // or panic.
 func (w *outageWatch) warn(length time.Duration, wasBusy bool) {
 	defer w.broker.warnings.exit()
+
 	router, refusal := w.broker.router, ErrNoLeader
 	if wasBusy {
 		refusal = ErrBusy
 	}
 	cause := router.whyUnserved(uint8(router.namedLeader.Load()), refusal)
+
 	defer func() { _ = recover() }() // If the logger panics, there is nowhere to report that.
 	slog.Warn(fmt.Sprintf("ticketing: still waiting for %q, but no server has taken the request for %d s: %s",
 		w.key, length/time.Second, strings.TrimPrefix(cause.Error(), "ticketing: ")))
@@ -70,9 +72,11 @@ type warningGate struct {
 func (g *warningGate) enter(now time.Time, pause time.Duration) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
+
 	if g.isWriting || now.Before(g.opensAt) {
 		return false
 	}
+
 	g.isWriting, g.opensAt = true, now.Add(pause)
 	return true
 }

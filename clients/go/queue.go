@@ -25,8 +25,10 @@ func (q *waitQueue) isEmpty() bool { return q.length.Load() == 0 }
 
 func (q *waitQueue) join(began time.Time) *waiter {
 	w := &waiter{began, make(chan struct{}, 1)}
+
 	q.mu.Lock()
 	defer q.mu.Unlock()
+
 	place := sort.Search(len(q.waiters), func(i int) bool { return q.waiters[i].began.After(began) })
 	q.waiters = slices.Insert(q.waiters, place, w)
 	q.length.Add(1)
@@ -46,6 +48,7 @@ func (q *waitQueue) leave(w *waiter) {
 	q.waiters[0], q.waiters = nil, q.waiters[1:]
 	q.length.Add(-1)
 	q.mu.Unlock()
+
 	q.wakeFirst()
 }
 

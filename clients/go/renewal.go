@@ -31,9 +31,11 @@ type hold struct {
 func beginHold(ctx context.Context, b *Broker, key string, token uint64, terms terms) (*hold, error) {
 	h := &hold{broker: b, request: wire.Renewal(token, key), lost: make(chan struct{})}
 	h.active, h.stop = context.WithCancel(b.open)
+
 	call := newRepeatedCall(b, h.request)
 	unwatch := context.AfterFunc(ctx, h.stop)
 	result := h.send(call)
+
 	switch {
 	case !unwatch():
 		result = cancelled(ctx)
@@ -48,6 +50,7 @@ func beginHold(ctx context.Context, b *Broker, key string, token uint64, terms t
 		h.stop()
 		return nil, result
 	}
+
 	h.lease.from, h.lease.length = call.began, terms.lease
 	h.bound.from, h.bound.length = call.began, terms.holdMax
 	return h, nil
@@ -60,6 +63,7 @@ func (h *hold) send(call *releaseCall) error {
 	if call.current != nil {
 		call.session.endWait(call.current)
 	}
+
 	if !finished {
 		return ErrReleaseUnconfirmed
 	}
@@ -69,6 +73,7 @@ func (h *hold) send(call *releaseCall) error {
 // keep renews the lease until the hold stops.
 func (h *hold) keep() {
 	defer h.stop()
+
 	// Reading h.lease.from without the mutex is safe, because only this goroutine changes it.
 	for wait(h.active, time.Until(h.lease.from.Add(h.lease.length/renewalsPerLeaseCount)), nil) && h.needsRenewal() {
 		call := newRepeatedCall(h.broker, h.request)
@@ -93,10 +98,12 @@ func (h *hold) needsRenewal() bool {
 func (h *hold) confirm(began time.Time, result error) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
+
 	now, wall := h.broker.settings.clocks()
 	if h.active.Err() != nil || !now.Before(h.end(now, wall)) {
 		return false
 	}
+
 	switch result {
 	case nil:
 		h.lease.from = began

@@ -40,6 +40,7 @@ func (r *router) choose(avoid []*session) (*session, <-chan struct{}) {
 	if s := r.find(avoid); s != nil {
 		return s, nil
 	}
+
 	usable := r.usableSignal()
 	if s := r.find(avoid); s != nil {
 		return s, nil
@@ -56,6 +57,7 @@ func (r *router) find(avoid []*session) *session {
 	if leader := r.slots.owner(r.leader.Load()); leader != nil && leader.current.Load() != nil {
 		start = leader.position
 	}
+
 	var chosen *session
 	for i := range r.connections {
 		s := r.connections[(int(start)+i)%len(r.connections)].current.Load()
@@ -67,6 +69,7 @@ func (r *router) find(avoid []*session) *session {
 			chosen = s
 		}
 	}
+
 	if chosen != nil && chosen.connection.position != last {
 		r.preferred.CompareAndSwap(last, chosen.connection.position)
 	}
@@ -113,6 +116,7 @@ func (r *router) closeSilent(since time.Time) {
 
 func (r *router) announceUsable() {
 	r.waiting.wakeFirst()
+
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	close(r.usable)

@@ -29,14 +29,17 @@ func (s *slots) owner(slot int32) *connection {
 func (s *slots) claim(c *connection, slot uint8, serves bool) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	s.greeted[c.position] = true
 	for former := range s.owners {
 		s.owners[former].CompareAndSwap(c, nil)
 	}
+
 	if s.serving[slot] {
 		return fmt.Errorf("handshake: %s and %s both answer as slot %d; give the address of each node once",
 			s.owners[slot].Load().address, c.address, slot)
 	}
+
 	s.owners[slot].Store(c)
 	s.serving[slot] = serves
 	return nil
@@ -65,9 +68,11 @@ func (s *slots) slotOf(c *connection) (slot uint8, ok bool) {
 func (s *slots) hurry(slot uint8, connections []*connection) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	if s.serving[slot] {
 		return
 	}
+
 	for _, c := range connections {
 		if own, ok := s.slotOf(c); !ok || own == slot {
 			c.lead()
@@ -79,10 +84,12 @@ func (s *slots) hurry(slot uint8, connections []*connection) {
 func (s *slots) whyUnreachable(slot uint8, connections []*connection) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	known := s.owners[slot].Load()
 	if known == nil && !s.greeted[slot] {
 		known = connections[slot]
 	}
+
 	var candidates []*connection
 	var addresses []string
 	for _, c := range connections {
@@ -93,6 +100,7 @@ func (s *slots) whyUnreachable(slot uint8, connections []*connection) error {
 	if len(candidates) == 0 {
 		return nil
 	}
+
 	reason := candidates[0].trouble()
 	if len(candidates) > 1 {
 		reason = troubles(candidates)

@@ -81,6 +81,7 @@ func (t target) options(options []Option) ([]Option, error) {
 	if err := t.check(given); err != nil {
 		return nil, err
 	}
+
 	if t.tokenFile != "" {
 		if t.token, err = readToken(t.tokenFile); err != nil {
 			return nil, err
@@ -90,9 +91,11 @@ func (t target) options(options []Option) ([]Option, error) {
 	if t.token != "" {
 		options = append(options, WithToken([]byte(t.token)))
 	}
+
 	if given.tls == nil && either(t.tls, tlsOff) == tlsOff {
 		return options, nil
 	}
+
 	config := either(given.tls, &tls.Config{MinVersion: tls.VersionTLS12})
 	config.ServerName = either(config.ServerName, t.serverName)
 	config.InsecureSkipVerify = config.InsecureSkipVerify || t.tls == tlsInsecure
@@ -106,6 +109,7 @@ func (t target) options(options []Option) ([]Option, error) {
 		}
 		config.RootCAs = trusted.RootCAs
 	}
+
 	return append(options, WithTLS(config)), nil
 }
 
@@ -116,6 +120,7 @@ func (t target) check(given *settings) error {
 		host, _, _ := net.SplitHostPort(address)
 		return !isLoopback(host)
 	}
+
 	switch isCluster := len(t.addresses) > 1; {
 	case isCluster && !t.domain.cluster:
 		return t.source.fault("a cluster needs a fingerprint; give the one that `ticketing-server cluster new` printed")

@@ -44,6 +44,7 @@ func (s source) parseURL(text string) (target, error) {
 	if err := s.checkSize(text); err != nil {
 		return target{}, err
 	}
+
 	text = cleaned(text)
 	t, err := s.parseCleanedURL(text)
 	if at := strings.IndexFunc(text, isPasted); err != nil && at >= 0 {
@@ -63,15 +64,18 @@ func (s source) parseCleanedURL(text string) (target, error) {
 	case strings.Contains(text, " ") || strings.ContainsFunc(text, unicode.IsControl):
 		return target{}, s.fault("it has a space or a control character; remove it, or write it as %%20 and so on")
 	}
+
 	location, query, _ := strings.Cut(text[len(scheme[0]):], "?")
 	authority, path, _ := strings.Cut(location, "/")
 	if path != "" {
 		return target{}, s.fault("it has a path; remove it, or write a / in the token as %%2F")
 	}
+
 	t := target{source: s, tls: tlsOff}
 	if scheme[1] != "" {
 		t.tls = tlsVerified
 	}
+
 	var err error
 	at := strings.LastIndex(authority, "@")
 	if at >= 0 {
@@ -82,6 +86,7 @@ func (s source) parseCleanedURL(text string) (target, error) {
 	if t.addresses, err = s.parseHosts(strings.Split(authority[at+1:], ",")); err != nil {
 		return target{}, err
 	}
+
 	values, err := s.parseQuery(query)
 	if err != nil {
 		return target{}, err
@@ -95,6 +100,7 @@ func (s source) parseCleanedURL(text string) (target, error) {
 	case t.token != "" && t.tokenFile != "":
 		return target{}, s.fault("it has a token and token_file; give only one")
 	}
+
 	if digits, isGiven := values["fingerprint"]; isGiven {
 		t.domain, err = s.parseDomain(cleaned(digits))
 	}
@@ -106,12 +112,14 @@ func (s source) parseHosts(hosts []string) (addresses []string, err error) {
 	if strings.Contains(strings.Join(hosts, ","), ";") {
 		return nil, s.fault(semicolonFault)
 	}
+
 	addresses = make([]string, len(hosts))
 	for i, host := range hosts {
 		if addresses[i], err = s.parseHost(strings.TrimFunc(host, isBlank)); err != nil {
 			return nil, err
 		}
 	}
+
 	if count := len(hosts); count != 1 && count != 3 && count != 5 {
 		return nil, s.fault("it has %d hosts; give 1 for a single server, or all 3 or 5 of a cluster", count)
 	}
@@ -131,6 +139,7 @@ func (s source) parseHost(text string) (string, error) {
 	if !isValid {
 		return "", s.fault("a host is invalid; put an IPv6 address in brackets, and nothing else: [::1]:%s", portDefault)
 	}
+
 	if !hasPort {
 		port = portDefault
 	}
@@ -145,6 +154,7 @@ func (s source) parseQuery(query string) (values map[string]string, err error) {
 	if query == "" {
 		return nil, nil
 	}
+
 	values = map[string]string{}
 	for _, pair := range strings.Split(query, "&") {
 		name, value, _ := strings.Cut(pair, "=")
@@ -159,6 +169,7 @@ func (s source) parseQuery(query string) (values map[string]string, err error) {
 			return nil, err
 		}
 	}
+
 	return values, nil
 }
 

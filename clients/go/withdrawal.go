@@ -12,11 +12,13 @@ import (
 func (s *session) giveUp(r *request) requestState {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	state := r.state
 	if state == stateQueued {
 		r.state = stateDone
 		return state
 	}
+
 	r.isAbandoned = true
 	if state == stateSent {
 		s.withdraw(r)
@@ -42,6 +44,7 @@ func (s *session) sendWithdrawal(id uint64) *request {
 	if !s.connection.broker.enterRelease() {
 		return nil
 	}
+
 	keys := []string{wire.WithdrawalKey(s.nonce)}
 	r := &request{
 		Request:      wire.Request{Kind: wire.Release, Token: id, Keys: keys},
@@ -49,6 +52,7 @@ func (s *session) sendWithdrawal(id uint64) *request {
 		isWithdrawal: true,
 		isAbandoned:  true,
 	}
+
 	s.enqueue(r)
 	s.wakeWriter()
 	return r
@@ -69,17 +73,20 @@ func (s *session) withdrawLost(r *request) {
 		r.finish(lostSent)
 		return
 	}
+
 	r.state = stateLost
 	call := newReleaseCall(broker, []string{wire.WithdrawalKey(s.nonce)}, r.id, time.Time{})
 	call.isWithdrawal = true
 	if !r.isAbandoned {
 		call.deadline = s.graceEnd(r)
 	}
+
 	awaited := context.Background()
 	if r.outage != nil && !r.isAbandoned {
 		r.outage.ended(r, time.Now())
 		awaited, r.onGiveUp = context.WithCancel(awaited)
 	}
+
 	go func() {
 		defer broker.exitRelease()
 		end := lostSent
@@ -91,6 +98,7 @@ func (s *session) withdrawLost(r *request) {
 			call.deadline = call.began.Add(broker.settings.timing.releaseWindow)
 			result, _ = call.run(context.Background())
 		}
+
 		if result == nil {
 			end = lostUnsent
 		}

@@ -58,9 +58,11 @@ func NewElector(broker *ticketing.Broker, name string, options Options) (*Electo
 func (e *Elector) IsLeader(ctx context.Context) error {
 	e.mu.Lock()
 	defer e.mu.Unlock()
+
 	if e.isClosed {
 		return ticketing.ErrClosed
 	}
+
 	err := e.lead(ctx)
 	if err == nil && !e.leads() {
 		// The hold ended while the guard key was being acquired or released.
@@ -73,6 +75,7 @@ func (e *Elector) lead(ctx context.Context) error {
 	if e.leads() && (e.runs > 0 || time.Since(e.takenAt) < freshMax) {
 		return nil
 	}
+
 	// The server may keep our key for one more lease after the hold has ended. Rivals skip their jobs during
 	// that time, so this scheduler still has to reacquire the key as the leader.
 	if e.lock != nil && e.lock.ticket.Remaining() > -e.holds.Lease {
@@ -85,6 +88,7 @@ func (e *Elector) lead(ctx context.Context) error {
 			return nil
 		}
 	}
+
 	return e.elect(ctx)
 }
 
@@ -96,11 +100,13 @@ func (e *Elector) elect(ctx context.Context) error {
 	if err := e.take(ctx, 0); err != nil {
 		return err
 	}
+
 	guard, err := e.holds.acquire(ctx, e.key+guardSuffix, ticketing.AcquireOptions{Lease: e.holds.Lease})
 	if err != nil {
 		_ = e.resign(ctx) // A failed release is already logged.
 		return err
 	}
+
 	_ = guard.Release(context.WithoutCancel(ctx)) // The broker retries an unconfirmed release.
 	return nil
 }
@@ -108,6 +114,7 @@ func (e *Elector) elect(ctx context.Context) error {
 // take replaces the last hold, if there is one, with a new one.
 func (e *Elector) take(ctx context.Context, wait time.Duration) error {
 	_ = e.resign(ctx) // A failed release is already logged.
+
 	options := ticketing.AcquireOptions{Wait: wait, Lease: e.holds.Lease, HoldMax: e.holds.HoldMax}
 	ticket, err := e.holds.acquire(ctx, e.key, options)
 	if err == nil {

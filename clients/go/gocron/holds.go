@@ -73,6 +73,7 @@ func newHolds(broker *ticketing.Broker, options Options) (holds, error) {
 	if options.Logger == nil {
 		options.Logger = slog.Default()
 	}
+
 	if broker == nil {
 		return holds{}, fmt.Errorf("%w: the broker is nil; get one from ticketing.Open", ticketing.ErrInvalidInput)
 	}
@@ -96,6 +97,7 @@ func (h holds) acquire(ctx context.Context, key string, options ticketing.Acquir
 	if errors.Is(err, ticketing.ErrClientCapacity) {
 		ticket, err = h.acquireInTurn(ctx, key, options)
 	}
+
 	if errors.Is(err, ticketing.ErrTimeout) {
 		return nil, ErrTaken
 	}
@@ -111,11 +113,13 @@ func (h holds) acquireInTurn(ctx context.Context, key string, options ticketing.
 	// stopping early would log a shutdown as an overload.
 	turn, cancel := context.WithTimeout(context.Background(), turnWaitMax)
 	defer cancel()
+
 	select {
 	case h.retrying <- struct{}{}:
 		defer func() { <-h.retrying }()
 	case <-turn.Done(): // Time is up, but the loop below still makes one attempt.
 	}
+
 	for {
 		ticket, err := h.broker.Acquire(ctx, key, options)
 		if !errors.Is(err, ticketing.ErrClientCapacity) || turn.Err() != nil {
@@ -142,6 +146,7 @@ func (h holds) watch(ticket *ticketing.Ticket) *held {
 				"key", ticket.Key(), "token", ticket.Token())
 		}
 	})
+
 	return &held{ticket, unwatch, watched}
 }
 
@@ -150,11 +155,13 @@ func (h holds) watch(ticket *ticketing.Ticket) *held {
 func (h holds) release(ctx context.Context, lock *held) error {
 	lock.unwatch()
 	<-lock.watched
+
 	wasValid := lock.ticket.Remaining() > 0
 	err := lock.ticket.Release(context.WithoutCancel(ctx))
 	if wasValid && errors.Is(err, ticketing.ErrNotHeld) && adapter.MayHaveReleased(lock.ticket) {
 		return nil // An earlier attempt probably released the lock, and its reply was lost.
 	}
+
 	if err != nil && wasValid {
 		h.Logger.Error("ticketing: the release has failed", "key", lock.ticket.Key(), "token", lock.ticket.Token(), "error", err)
 	}
@@ -169,8 +176,10 @@ func run(ctx context.Context, lock *held, work Work) error {
 	if lock.ticket.Remaining() <= 0 {
 		return ticketing.ErrLeaseEnded
 	}
+
 	ctx, cancel := lock.ticket.Context(ctx)
 	defer cancel()
+
 	err := work(ctx, lock.ticket)
 	if lock.ticket.Remaining() <= 0 {
 		return errors.Join(ticketing.ErrLeaseEnded, err)

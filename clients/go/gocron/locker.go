@@ -44,6 +44,7 @@ func (l *Locker) Lock(ctx context.Context, name string) (gocron.Lock, error) {
 		l.holds.Logger.Error("ticketing: the job is skipped", "error", err)
 		return nil, err
 	}
+
 	// Check this process first, because an earlier run may still be working after losing its lock.
 	if !l.enter(name) {
 		return nil, ErrTaken
@@ -53,6 +54,7 @@ func (l *Locker) Lock(ctx context.Context, name string) (gocron.Lock, error) {
 		l.leave(name)
 		return nil, err
 	}
+
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.running[name] = lock
@@ -67,6 +69,7 @@ func (l *Locker) Task(name string, work Work) gocron.Task {
 		l.mu.Lock()
 		lock := l.running[name]
 		l.mu.Unlock()
+
 		if lock == nil {
 			l.holds.Logger.Error("ticketing: the job is skipped", "name", name, "error", ErrNoLock)
 		}
@@ -79,6 +82,7 @@ func (l *Locker) acquire(ctx context.Context, key string) (*held, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	lock := l.holds.watch(ticket)
 	if err = l.mark(ctx, key); err == nil && ticket.Remaining() <= 0 {
 		err = ticketing.ErrInsufficientLease
@@ -87,6 +91,7 @@ func (l *Locker) acquire(ctx context.Context, key string) (*held, error) {
 		_ = l.holds.release(ctx, lock) // A failed release is already logged.
 		return nil, err
 	}
+
 	return lock, nil
 }
 
@@ -98,14 +103,17 @@ func (l *Locker) mark(ctx context.Context, key string) error {
 		// Let HoldMax outlast the planned release, so that the watcher doesn't log a normal end as an error.
 		lease, holdMax = leaseMax, min(l.holdMin+leaseMax, holdMaxMax)
 	}
+
 	marker, err := l.holds.acquire(ctx, key+markerSuffix, ticketing.AcquireOptions{Lease: lease, HoldMax: holdMax})
 	if err != nil {
 		return err
 	}
+
 	if holdMax == 0 {
 		time.AfterFunc(l.holdMin, marker.Abandon)
 		return nil
 	}
+
 	lock := l.holds.watch(marker)
 	time.AfterFunc(l.holdMin, func() { _ = l.holds.release(ctx, lock) })
 	return nil

@@ -29,6 +29,7 @@ func run(s settings, arguments []string) (url string, stop func(), err error) {
 	command := exec.CommandContext(running, s.program, arguments...)
 	first, log := &firstLine{complete: make(chan struct{})}, &tail{}
 	command.Stdout, command.Stderr, command.WaitDelay = first, log, s.stopMax
+
 	input, err := command.StdinPipe()
 	if err == nil {
 		command.Cancel = func() error {
@@ -41,6 +42,7 @@ func run(s settings, arguments []string) (url string, stop func(), err error) {
 		cancel()
 		return "", nil, fmt.Errorf("%s cannot be started (%w); %s", s.program, err, remedy)
 	}
+
 	ended := make(chan struct{})
 	go func() {
 		defer close(ended)
@@ -65,6 +67,7 @@ func run(s settings, arguments []string) (url string, stop func(), err error) {
 	case <-limit.C:
 		fault = fmt.Sprintf("was not ready after %v", s.startMax)
 	}
+
 	stop()
 	return "", nil, fmt.Errorf("`%s dev` %s; its standard error:\n%s", s.program, fault, log.bytes)
 }

@@ -69,6 +69,7 @@ func New(options ...Option) (*Server, error) {
 	for _, option := range options {
 		option(&s)
 	}
+
 	arguments := []string{"dev", "--stop-with-input"}
 	switch s.nodes {
 	case 1:
@@ -84,6 +85,7 @@ func New(options ...Option) (*Server, error) {
 	if s.longHolds {
 		arguments = append(arguments, "--long-holds")
 	}
+
 	url, stop, err := run(s, arguments)
 	if err != nil {
 		return nil, fmt.Errorf("ticketingtest: %w", err)
@@ -100,6 +102,7 @@ func (s *Server) Broker(t testing.TB, options ...ticketing.Option) *ticketing.Br
 	t.Helper()
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	if s.isClosed {
 		t.Fatal("ticketingtest: the server is closed; start a new one")
 	}
@@ -107,6 +110,7 @@ func (s *Server) Broker(t testing.TB, options ...ticketing.Option) *ticketing.Br
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	s.brokers = append(s.brokers, broker)
 	t.Cleanup(func() { s.closeBroker(broker) })
 	return broker
@@ -126,9 +130,11 @@ func (s *Server) closeBroker(broker *ticketing.Broker) {
 func (s *Server) Close() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	for _, broker := range s.brokers {
 		broker.Close()
 	}
+
 	s.isClosed, s.brokers = true, nil
 	s.stop()
 }

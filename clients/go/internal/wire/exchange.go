@@ -63,6 +63,7 @@ func (x *Exchange[T]) Receive(data []byte, answered func(T, Reply), announced fu
 		x.partial = append(x.partial, data...)
 		data = x.partial
 	}
+
 	for {
 		reply, size, err := DecodeReply(data, x.voters)
 		if err != nil {
@@ -72,10 +73,12 @@ func (x *Exchange[T]) Receive(data []byte, answered func(T, Reply), announced fu
 			break
 		}
 		data = data[size:]
+
 		if reply.Op == Leader {
 			announced(reply)
 			continue
 		}
+
 		entry, ok := x.outstanding[reply.ID]
 		if !ok {
 			if err := x.discardNameAnswer(reply); err != nil {
@@ -89,9 +92,11 @@ func (x *Exchange[T]) Receive(data []byte, answered func(T, Reply), announced fu
 		if reply.Op == Indeterminate && entry.kind.IsAcquire() {
 			return ErrLeaderChanged
 		}
+
 		delete(x.outstanding, reply.ID)
 		answered(entry.owner, reply)
 	}
+
 	x.partial = append(x.partial[:0], data...)
 	return nil
 }
@@ -105,6 +110,7 @@ func (x *Exchange[T]) discardNameAnswer(reply Reply) error {
 	if !reply.Answers(Release) {
 		return ErrWrongKind
 	}
+
 	x.isNameUnanswered = false
 	return nil
 }
@@ -117,10 +123,12 @@ func (x *Exchange[T]) Abandon() []T {
 		ids = append(ids, id)
 	}
 	slices.Sort(ids)
+
 	owners := make([]T, 0, len(ids))
 	for _, id := range ids {
 		owners = append(owners, x.outstanding[id].owner)
 	}
+
 	x.outstanding = make(map[uint64]entry[T])
 	return owners
 }

@@ -24,6 +24,7 @@ func KeySet(keys []string) ([]string, error) {
 	sorted := make([]string, len(keys))
 	copy(sorted, keys)
 	sort.Strings(sorted) // Like the protocol, Go compares strings by their bytes.
+
 	unique := sorted[:0]
 	for i, key := range sorted {
 		if i > 0 && key == sorted[i-1] {
@@ -34,6 +35,7 @@ func KeySet(keys []string) ([]string, error) {
 		}
 		unique = append(unique, key)
 	}
+
 	if len(unique) < 1 || len(unique) > SetKeyCountMax {
 		return nil, fmt.Errorf("a key set of %d: give 1 to %d distinct keys", len(unique), SetKeyCountMax)
 	}

@@ -91,6 +91,7 @@ func DecodeReply(data []byte, voters int) (Reply, int, error) {
 	if len(data) == 0 {
 		return Reply{}, 0, nil
 	}
+
 	reply := Reply{Op: Op(data[0])}
 	bodySize, err := replyBodySize(reply.Op)
 	if err != nil {
@@ -99,12 +100,14 @@ func DecodeReply(data []byte, voters int) (Reply, int, error) {
 	if reply.Op == Leader && voters == 0 {
 		return Reply{}, 0, ErrNotInCluster
 	}
+
 	if len(data) < HeadSizeBytes {
 		return Reply{}, 0, nil
 	}
 	if got := int(binary.BigEndian.Uint16(data[1:])); got != bodySize {
 		return Reply{}, 0, fmt.Errorf("%w: %q with %d bytes", ErrBodyLength, data[0], got)
 	}
+
 	size := HeadSizeBytes + bodySize
 	if len(data) < size {
 		return Reply{}, 0, nil
@@ -134,9 +137,11 @@ func (r *Reply) decodeBody(body []byte, voters int) error {
 		r.Slot = body[0]
 		return checkSlot(r.Slot, voters)
 	}
+
 	if r.ID = binary.BigEndian.Uint64(body); r.ID == 0 {
 		return ErrRequestIDZero
 	}
+
 	switch r.Op {
 	case Granted, GrantedSet:
 		if r.Token = binary.BigEndian.Uint64(body[8:]); r.Token == 0 {

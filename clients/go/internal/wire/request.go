@@ -67,11 +67,13 @@ func (r *Request) Append(dst []byte, id uint64) []byte {
 	head := len(dst)
 	dst = append(dst, byte(r.Kind), 0, 0)
 	dst = binary.BigEndian.AppendUint64(dst, id)
+
 	if r.Kind.IsAcquire() {
 		dst = append(dst, r.Wait, r.Lease)
 	} else {
 		dst = binary.BigEndian.AppendUint64(dst, r.Token)
 	}
+
 	if r.Kind == Acquire || r.Kind == Release {
 		dst = append(dst, r.Keys[0]...)
 	} else {
@@ -81,6 +83,7 @@ func (r *Request) Append(dst []byte, id uint64) []byte {
 			dst = append(dst, key...)
 		}
 	}
+
 	binary.BigEndian.PutUint16(dst[head+1:], uint16(len(dst)-head-HeadSizeBytes))
 	return dst
 }
