@@ -92,7 +92,8 @@ func (d *dialer) lookUp(ctx context.Context) ([]string, error) {
 // attempt after timing.nextAddress, or as soon as an attempt fails.
 func (d *dialer) connectToAny(ctx context.Context, untried []string) (net.Conn, error) {
 	ctx, cancel := context.WithCancel(ctx)
-	results, running := make(chan dialResult), 0
+	results := make(chan dialResult)
+	running := 0
 	defer func() {
 		cancel()
 		for ; running > 0; running-- {
@@ -107,7 +108,9 @@ func (d *dialer) connectToAny(ctx context.Context, untried []string) (net.Conn, 
 		var next <-chan time.Time
 		if len(untried) > 0 {
 			go func(host string) { results <- d.connect(ctx, host) }(untried[0])
-			running, untried, next = running+1, untried[1:], time.After(d.settings.timing.nextAddress)
+			running++
+			untried = untried[1:]
+			next = time.After(d.settings.timing.nextAddress)
 		}
 
 		select {

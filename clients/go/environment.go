@@ -46,9 +46,12 @@ func (e environment) target() (target, error) {
 		return target{}, invalidf("%s contradicts %s; remove one of them", name, variableURL)
 	}
 
-	t.domain, t.tls = either(t.domain, given.domain), either(given.tls, t.tls)
-	t.token, t.tokenFile = either(t.token, given.token), either(t.tokenFile, given.tokenFile)
-	t.ca, t.serverName = either(t.ca, given.ca), either(t.serverName, given.serverName)
+	t.domain = either(t.domain, given.domain)
+	t.tls = either(given.tls, t.tls)
+	t.token = either(t.token, given.token)
+	t.tokenFile = either(t.tokenFile, given.tokenFile)
+	t.ca = either(t.ca, given.ca)
+	t.serverName = either(t.serverName, given.serverName)
 	return t, nil
 }
 
@@ -80,7 +83,8 @@ func (e environment) withoutURL() (t target, err error) {
 		ca:         read(variableCA, same),
 		serverName: read(variableServerName, cleaned),
 	}
-	hosts, digits := read(variableAddresses, cleaned), read(variableFingerprint, cleaned)
+	hosts := read(variableAddresses, cleaned)
+	digits := read(variableFingerprint, cleaned)
 
 	switch {
 	case err != nil:

@@ -39,7 +39,8 @@ type FakeGrant struct {
 // FakeTicket returns a ticket for a fake Acquirer in a test. It holds no lock.
 func FakeTicket(grant FakeGrant) *Ticket {
 	t := &Ticket{keys: slices.Compact(sorted(grant.Keys)), token: grant.Token, fake: &fake{onRelease: grant.Release}}
-	t.lease.from, t.lease.length = time.Now(), either(grant.Lease, fakeLeaseDefault)
+	t.lease.from = time.Now()
+	t.lease.length = either(grant.Lease, fakeLeaseDefault)
 	if grant.Cluster != nil {
 		t.fake.domain = Domain{true, *grant.Cluster}
 	}

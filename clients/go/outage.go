@@ -39,7 +39,8 @@ func (w *outageWatch) ended(r *request, now time.Time) {
 // check logs a warning if the outage has lasted long enough and the broker hasn't warned recently. Don't call it
 // while a server has the request in its queue.
 func (w *outageWatch) check(now time.Time) {
-	timing, length := &w.broker.settings.timing, now.Sub(w.since)
+	timing := &w.broker.settings.timing
+	length := now.Sub(w.since)
 	if length >= timing.outage && now.Before(w.deadline) && w.broker.warnings.enter(now, timing.warningPause) {
 		go w.warn(length, w.wasBusy)
 	}
@@ -50,7 +51,8 @@ func (w *outageWatch) check(now time.Time) {
 func (w *outageWatch) warn(length time.Duration, wasBusy bool) {
 	defer w.broker.warnings.exit()
 
-	router, refusal := w.broker.router, ErrNoLeader
+	router := w.broker.router
+	refusal := ErrNoLeader
 	if wasBusy {
 		refusal = ErrBusy
 	}
@@ -77,7 +79,8 @@ func (g *warningGate) enter(now time.Time, pause time.Duration) bool {
 		return false
 	}
 
-	g.isWriting, g.opensAt = true, now.Add(pause)
+	g.isWriting = true
+	g.opensAt = now.Add(pause)
 	return true
 }
 

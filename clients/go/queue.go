@@ -45,7 +45,8 @@ func (q *waitQueue) leave(w *waiter) {
 	q.mu.Lock()
 	// Close the gap by shifting the waiters ahead of w. That is cheap, because w is usually near the front.
 	copy(q.waiters[1:], q.waiters[:slices.Index(q.waiters, w)])
-	q.waiters[0], q.waiters = nil, q.waiters[1:]
+	q.waiters[0] = nil
+	q.waiters = q.waiters[1:]
 	q.length.Add(-1)
 	q.mu.Unlock()
 

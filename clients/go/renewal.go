@@ -51,8 +51,10 @@ func beginHold(ctx context.Context, b *Broker, key string, token uint64, terms t
 		return nil, result
 	}
 
-	h.lease.from, h.lease.length = call.began, terms.lease
-	h.bound.from, h.bound.length = call.began, terms.holdMax
+	h.lease.from = call.began
+	h.lease.length = terms.lease
+	h.bound.from = call.began
+	h.bound.length = terms.holdMax
 	return h, nil
 }
 

@@ -94,7 +94,8 @@ func (s *slots) whyUnreachable(slot uint8, connections []*connection) error {
 	var addresses []string
 	for _, c := range connections {
 		if (known == nil || c == known) && c.current.Load() == nil {
-			candidates, addresses = append(candidates, c), append(addresses, c.address)
+			candidates = append(candidates, c)
+			addresses = append(addresses, c.address)
 		}
 	}
 	if len(candidates) == 0 {

@@ -91,7 +91,9 @@ func (s source) parseCleanedURL(text string) (target, error) {
 	if err != nil {
 		return target{}, err
 	}
-	t.tokenFile, t.ca, t.serverName = values["token_file"], values["ca"], cleaned(values["server_name"])
+	t.tokenFile = values["token_file"]
+	t.ca = values["ca"]
+	t.serverName = cleaned(values["server_name"])
 	switch {
 	case values["server_name"] != "" && (t.serverName == "" || strings.ContainsFunc(t.serverName, isBlank)):
 		return target{}, s.fault("server_name is blank or has a blank; give the name in the server's certificate")
@@ -131,7 +133,8 @@ func (s source) parseHost(text string) (string, error) {
 	isValid := !strings.ContainsAny(text, "[]") && !strings.Contains(port, ":")
 	if parts := urlBrackets.FindStringSubmatch(text); parts != nil {
 		ip, err := netip.ParseAddr(parts[1])
-		host, isValid = "["+parts[1]+"]", err == nil && ip.Is6()
+		host = "[" + parts[1] + "]"
+		isValid = err == nil && ip.Is6()
 		port, hasPort = strings.CutPrefix(parts[2], ":")
 	} else if isValid && !urlName.MatchString(host) {
 		return "", s.fault("a host is missing or invalid; write it with letters, digits, '.', '-' and '_'")

@@ -118,7 +118,8 @@ func (e *Elector) take(ctx context.Context, wait time.Duration) error {
 	options := ticketing.AcquireOptions{Wait: wait, Lease: e.holds.Lease, HoldMax: e.holds.HoldMax}
 	ticket, err := e.holds.acquire(ctx, e.key, options)
 	if err == nil {
-		e.lock, e.takenAt = e.holds.watch(ticket), time.Now()
+		e.lock = e.holds.watch(ticket)
+		e.takenAt = time.Now()
 	}
 	return err
 }

@@ -98,10 +98,12 @@ func (l *Locker) acquire(ctx context.Context, key string) (*held, error) {
 // mark locks a second key, the marker, for holdMin, so that the job cannot start again in that time. If the
 // process exits earlier, the marker stays locked until its lease expires.
 func (l *Locker) mark(ctx context.Context, key string) error {
-	lease, holdMax := l.holdMin, time.Duration(0)
+	lease := l.holdMin
+	holdMax := time.Duration(0)
 	if lease > leaseMax {
 		// Let HoldMax outlast the planned release, so that the watcher doesn't log a normal end as an error.
-		lease, holdMax = leaseMax, min(l.holdMin+leaseMax, holdMaxMax)
+		lease = leaseMax
+		holdMax = min(l.holdMin+leaseMax, holdMaxMax)
 	}
 
 	marker, err := l.holds.acquire(ctx, key+markerSuffix, ticketing.AcquireOptions{Lease: lease, HoldMax: holdMax})

@@ -27,8 +27,11 @@ const (
 func run(s settings, arguments []string) (url string, stop func(), err error) {
 	running, cancel := context.WithCancel(context.Background())
 	command := exec.CommandContext(running, s.program, arguments...)
-	first, log := &firstLine{complete: make(chan struct{})}, &tail{}
-	command.Stdout, command.Stderr, command.WaitDelay = first, log, s.stopMax
+	first := &firstLine{complete: make(chan struct{})}
+	log := &tail{}
+	command.Stdout = first
+	command.Stderr = log
+	command.WaitDelay = s.stopMax
 
 	input, err := command.StdinPipe()
 	if err == nil {

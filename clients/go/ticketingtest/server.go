@@ -135,6 +135,7 @@ func (s *Server) Close() {
 		broker.Close()
 	}
 
-	s.isClosed, s.brokers = true, nil
+	s.isClosed = true
+	s.brokers = nil
 	s.stop()
 }

@@ -37,7 +37,8 @@ func (x *Exchange[T]) Send(dst []byte, request *Request, owner T) ([]byte, uint6
 // SendName returns the frame with the client's name, which must be the first request. Nothing waits for
 // its answer, so it does not count as outstanding. Protocol, "Name the client".
 func (x *Exchange[T]) SendName(name string) []byte {
-	x.lastID, x.isNameUnanswered = nameID, true
+	x.lastID = nameID
+	x.isNameUnanswered = true
 	request := Request{Kind: Release, Token: 1, Keys: []string{"\n" + name}}
 	return request.Append(nil, nameID)
 }
