@@ -1,11 +1,12 @@
-// Watches the callers' signals.
+// Watches the `AbortSignal`s that callers pass to acquires.
 
 const watched = new WeakMap<AbortSignal, Watchers>();
 
 /**
- * Calls `watcher` when the signal aborts. Returns a function that stops this.
+ * Calls `watcher` when the signal aborts. Returns a function that removes the watcher.
  *
- * Calls often share a signal, and Node.js warns about a leak from the eleventh listener on. So there is one listener for all.
+ * Calls often share a signal, and Node.js warns about a leak above ten listeners, so all watchers
+ * of a signal share one listener.
  */
 export function onAbort(signal: AbortSignal, watcher: () => void): () => void {
   let watchers = watched.get(signal);

@@ -14,7 +14,10 @@ const PM2_WRAPPER = /^ProcessContainer\w*\.js$/;
 /** Read when the module loads, because programs shift `process.argv` while they parse it. */
 const PROGRAM = unlessDenied(programName);
 
-/** Returns the name from the option, or else from the variable, or else the default. `undefined` means that none is sent. */
+/**
+ * Returns the client name from the option, the environment variable or the default, in that order.
+ * Returns `undefined` if the name is `off`.
+ */
 export function chosenClientName(option: string | undefined): string | undefined {
   if (option !== undefined) return checkedName(option, "clientName");
   const variable = unlessDenied(() => process.env[VARIABLE]);
@@ -27,7 +30,7 @@ export function defaultClientName(host: string | undefined, pid: number | undefi
   return truncated(name, CLIENT_NAME_SIZE_BYTES_MAX);
 }
 
-/** Never quotes the value, because it may be a token in the wrong place. */
+/** Validates a client name. The error doesn't quote the value, which may be a misplaced token. */
 function checkedName(value: unknown, source: string): string | undefined {
   const name = typeof value === "string" && value.length <= SETTING_SIZE_BYTES_MAX ? cleaned(value) : "";
   if (name === "" || Buffer.byteLength(name) > CLIENT_NAME_SIZE_BYTES_MAX || /:\/\/|\p{Surrogate}/u.test(name)) {
@@ -42,14 +45,18 @@ function checkedName(value: unknown, source: string): string | undefined {
 /** Returns the file name of the script, or that of the runtime if there is no script. */
 function programName(): string {
   const path = process.argv[1] ?? "";
-  // After `node -e`, this is the first argument, which may be a secret. The path of a script is always absolute.
+  // With `node -e`, `argv[1]` is an ordinary argument, which may be a secret. Node.js makes a
+  // script's path absolute.
   const isScript = isAbsolute(path) && !process.execArgv.some((flag) => EVAL_FLAG.test(flag));
   const name = basename(isScript ? path : process.execPath);
-  // The variable alone proves nothing, because child processes inherit it.
+  // Only trust `pm_exec_path` inside pm2's wrapper, because child processes inherit the variable.
   return PM2_WRAPPER.test(name) ? basename(process.env.pm_exec_path ?? name) : name;
 }
 
-/** A sandbox, or a runtime with permissions, may throw when asked about the process or its machine. */
+/**
+ * Returns `undefined` if `read` throws, as it may in a sandbox that hides details of the process or
+ * machine.
+ */
 function unlessDenied(read: () => string | undefined): string | undefined {
   try {
     return read();
@@ -58,7 +65,7 @@ function unlessDenied(read: () => string | undefined): string | undefined {
   }
 }
 
-/** Returns the whole characters that fit into that many bytes of UTF-8. */
+/** Truncates the text to at most `sizeBytes` of UTF-8, without splitting a character. */
 function truncated(text: string, sizeBytes: number): string {
   const bytes = Buffer.alloc(sizeBytes);
   return bytes.toString("utf8", 0, bytes.write(text));

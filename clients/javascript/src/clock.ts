@@ -1,4 +1,4 @@
-// The only file that reads a clock. It reads the real ones, even while a test runner fakes the program's.
+// Clocks and alarms that use real time, even while a test runner fakes the program's clocks.
 
 import { performance } from "node:perf_hooks";
 import { runInNewContext } from "node:vm";
@@ -8,7 +8,10 @@ import { startTimer } from "./timers.js";
 
 const monotonicNow = performance.now.bind(performance);
 
-/** The `Date` of another context, which no fake replaces. A fake that is set ahead would look like a suspension. */
+/**
+ * `Date` from a fresh VM context, which fake timers don't replace. Advancing a fake clock would
+ * otherwise look as if the machine had been suspended.
+ */
 export const wallClock = runInNewContext("Date") as { now(): number };
 
 /** Returns the monotonic time in milliseconds. */
@@ -22,18 +25,22 @@ export interface Moment {
   readonly wall: number;
 }
 
-// Both functions read the clocks in the order in which a delay between the two readings cannot look like a suspension.
+// `moment` and `unseenSince` read the two clocks in opposite orders, so that a delay between the
+// readings can't look like a suspension.
 
 export function moment(): Moment {
   return { monotonic: now(), wall: wallClock.now() };
 }
 
-/** Returns by how much more the wall clock has advanced since then than the monotonic one. */
+/**
+ * Returns how many milliseconds the wall clock has gained on the monotonic clock since the given
+ * moment.
+ */
 export function unseenSince({ monotonic, wall }: Moment): number {
   return wallClock.now() - wall - (now() - monotonic);
 }
 
-/** Node.js runs a longer timer at once. */
+/** The longest delay that `setTimeout` supports. Node.js fires longer timers immediately. */
 const TIMER_MS_MAX = 2 ** 31 - 1;
 
 /** Calls `ring` after a time. Unlike a plain timer, it is never early. */
@@ -48,20 +55,23 @@ export class Alarm {
 
   constructor(
     ring: () => void,
-    /** Whether the process stays alive until it rings. */
+    /** Whether the alarm keeps the process alive. */
     public isAwaited = true,
   ) {
     this.#ring = ring;
   }
 
-  /** Replaces the time that was set before. */
+  /** Sets the alarm to ring in `ms`, replacing any earlier setting. */
   set(ms: number): void {
     this.clear();
     this.#due = now() + ms;
     this.#start(ms);
   }
 
-  /** Like `set`, for an alarm that is usually cleared soon. Meanwhile, something else must keep the process alive. */
+  /**
+   * A cheaper `set` for timeouts that are usually cleared soon. The timer is created up to
+   * `TIMER_DEFER_MS` later, and until then the alarm doesn't keep the process alive.
+   */
   setLimit(ms: number): void {
     if (ms <= TIMER_DEFER_MS) return this.set(ms);
     this.clear();
@@ -79,7 +89,7 @@ export class Alarm {
 
   static #startDeferred(): void {
     Alarm.#isDeferring = false;
-    // One that rings may clear or set others.
+    // Iterate over a copy, because an alarm's callback may clear or set other alarms.
     for (const alarm of [...Alarm.#deferred]) if (Alarm.#deferred.delete(alarm)) alarm.#ringIfDue();
   }
 
@@ -92,7 +102,8 @@ export class Alarm {
   #start(ms: number): void {
     this.#cancel = startTimer(
       () => this.#ringIfDue(),
-      // A timer can be 1 ms early. Starting it again would let alarms that were set later for the same time ring first.
+      // Add 1 ms, because a timer can fire that much early. Restarting it would change the order of
+      // alarms that are due together.
       Math.min(Math.max(0, Math.ceil(ms)) + 1, TIMER_MS_MAX),
       this.isAwaited,
     );

@@ -26,13 +26,13 @@ export interface ConnectionConfig {
   readonly owner: SessionOwner;
   readonly token: Buffer;
   readonly tls: tls.ConnectionOptions | undefined;
-  /** A node of a cluster has named its slot. Throws to refuse it. */
+  /** Called when a cluster node's hello reveals its slot. Throws to reject the connection. */
   readonly onSlot: (connection: Connection, slot: number) => void;
-  /** A session has begun. */
+  /** Called when a session has begun. */
   readonly onConnected: () => void;
-  /** A session or an attempt to connect has ended. The connection tries again. */
+  /** Called when a session ends or a connection attempt fails. */
   readonly onDisconnected: (connection: Connection, reason: string) => void;
-  /** The server accepted or refused the token. */
+  /** Called when the server accepts or refuses the client token. */
   readonly onVerdict: (refused: boolean) => void;
 }
 
@@ -42,7 +42,7 @@ export class Connection {
 
   readonly #config: ConnectionConfig;
   readonly #closing = new Once();
-  /** Happens when the rest of the back-off pause is not needed. */
+  /** Fires to cut the current back-off pause short. */
   #backOffEnd = new Once();
   #socket: net.Socket | undefined;
   #lookingUp = false;
@@ -64,7 +64,8 @@ export class Connection {
     if (this.#lookingUp) return `the name ${this.#config.endpoint.host} is still being looked up${before}`;
     const state = this.#awaitsFirstByte ? `no hello yet: ${NO_HELLO_HINT}` : "no answer yet";
     if (this.#lastFailure === undefined) return `${state}; ${STILL_CONNECTING_HINT}`;
-    // A full server has sent its hello before.
+    // A server at its connection limit did send a hello last time, so the hint about a missing
+    // hello would mislead.
     return this.#awaitsFirstByte && this.#lastFailure !== NO_VERDICT ? state + before : this.#lastFailure;
   }
 
@@ -72,7 +73,7 @@ export class Connection {
     return this.#config.tls === undefined && this.#socket?.destroyed === false && this.#socket.bytesRead === 0;
   }
 
-  /** Connects soon if this connection is in a back-off pause, because its node is the leader now. */
+  /** Cuts the back-off pause short. Used when this connection may lead to the new leader. */
   endBackOff(): void {
     this.#backOffEnd.happen();
   }
@@ -105,7 +106,10 @@ export class Connection {
     if (ms > BACKOFF_MS_MIN) await pause(ms - BACKOFF_MS_MIN, this.#backOffEnd);
   }
 
-  /** Connects, and serves requests until the connection ends. Returns for how long it was usable. */
+  /**
+   * Connects, and serves requests until the connection ends. Returns how many milliseconds it was
+   * usable, or `-Infinity` if it never was.
+   */
   async #runSession(): Promise<number> {
     let usableSince = Infinity;
     try {

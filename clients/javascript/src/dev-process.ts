@@ -1,15 +1,18 @@
-// A process of `ticketing-server dev`. BEHAVIOUR.md, "Test servers".
+// Runs `ticketing-server dev` as a child process. BEHAVIOUR.md, "Test servers".
 
 import { spawn, type ChildProcessWithoutNullStreams } from "node:child_process";
 import { startTimer } from "./timers.js";
 
 /** Time for the server to print its URL. */
 const START_MS_MAX = 30_000;
-/** Time for it to end, before it is killed. */
+/** How long the server gets to stop before it is killed. */
 const STOP_MS_MAX = 5_000;
-/** Time for the rest of its output after its end. A process that it started could keep the pipes open for ever. */
+/**
+ * How long to keep reading output after the server exits. One of its child processes could keep the
+ * pipes open forever.
+ */
 const DRAIN_MS_MAX = 1_000;
-/** How much of its first line, and of the end of its standard error, is kept. */
+/** How much is kept of the server's first output line, and of the end of its standard error. */
 const OUTPUT_CHARACTER_COUNT_MAX = 65_536;
 const URL_PREFIX = "TICKETING_URL=";
 
@@ -36,7 +39,10 @@ export class DevProcess {
     this.#ended = new Promise((resolve) => child.on("close", () => resolve()));
   }
 
-  /** Waits until the server is ready, and returns its URL. Otherwise it stops the process. `remedy` is for a missing program. */
+  /**
+   * Waits until the server is ready, and returns its URL. On failure, stops the process and throws.
+   * `remedy` is the advice to show if the program can't be started.
+   */
   async ready(remedy: string, startMsMax = START_MS_MAX): Promise<string> {
     const child = this.#child;
     let cancelLimit: (() => void) | undefined;
@@ -47,7 +53,8 @@ export class DevProcess {
     const first = await Promise.race([this.#firstLine(), late, early]);
     cancelLimit?.();
     if (typeof first === "string" && first.startsWith(URL_PREFIX)) {
-      // A server that is never stopped must not keep the tests running. It ends with them, at the end of its input.
+      // A forgotten server must not keep the test process alive. The server stops when that process
+      // exits, because its standard input closes.
       for (const handle of [child, child.stdin, child.stdout, child.stderr]) (handle as { unref?(): unknown }).unref?.();
       return first.slice(URL_PREFIX.length).trim();
     }
@@ -75,7 +82,10 @@ export class DevProcess {
     cancelLimit();
   }
 
-  /** Later lines are read and dropped, so that they never block the server. */
+  /**
+   * Resolves with the server's first output line. Later output is still read, so that a full pipe
+   * can't block the server.
+   */
   #firstLine(): Promise<string> {
     return new Promise((resolve) => {
       let start = "";

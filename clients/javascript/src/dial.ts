@@ -10,8 +10,9 @@ import { waitFor } from "./socket.js";
 type Found = readonly string[] | Error;
 
 /**
- * Who waits for each lookup that is under way. Node.js cannot cancel a lookup, and runs only a few at once. So all attempts to
- * connect to a host share one, even after an earlier attempt has given it up.
+ * The callbacks waiting for each DNS lookup in progress, by host. Node.js can't cancel a lookup and
+ * runs only a few at once, so all connection attempts to a host share one lookup, even if an
+ * earlier attempt has timed out on it.
  */
 const lookups = new Map<string, Set<(found: Found) => void>>();
 
@@ -57,8 +58,9 @@ function startLookup(host: string, waiters: Set<(found: Found) => void>): void {
 }
 
 /**
- * Returns a socket to the first address that connects. Each attempt begins a while after the one before, or as soon as one
- * fails. `autoSelectFamily` would end an attempt when the next begins, and so miss a server that is far away.
+ * Returns a socket to the first address that connects. Attempts overlap: the next one starts after
+ * `NEXT_ADDRESS_MS`, or as soon as one fails. Node's `autoSelectFamily` would abort each attempt
+ * when the next starts, and so miss a distant server.
  */
 export function connectToAny(addresses: readonly string[], port: number, cancel: Once): Promise<net.Socket> {
   return new Promise((resolve, reject) => {

@@ -4,12 +4,15 @@ import { quotedKeys } from "./keys.js";
 import type { Lease } from "./lease.js";
 import { startTimer } from "./timers.js";
 
-/** Registering a ticket takes longer than an acquire, and most locks are held briefly. So it waits this long. */
+/**
+ * The delay before new tickets are added to the finalization registry. Registering costs more than
+ * an acquire, and most locks are released before it is needed.
+ */
 const REGISTER_MS = 1_000;
 
 export class DroppedTickets {
   readonly #registry: FinalizationRegistry<Lease>;
-  /** Tickets that are not registered yet. They cannot be garbage-collected. */
+  /** Tickets that aren't registered yet. This map keeps them from being garbage-collected. */
   readonly #young = new Map<object, Lease>();
   #timer: (() => void) | undefined;
 
@@ -17,7 +20,7 @@ export class DroppedTickets {
     this.#registry = new FinalizationRegistry(release);
   }
 
-  /** Releases the lock after its ticket was garbage-collected. */
+  /** Arranges for the lock to be released if its ticket is garbage-collected. */
   watch(ticket: object, lease: Lease): void {
     this.#young.set(ticket, lease);
     this.#timer ??= startTimer(() => this.#registerYoung(), REGISTER_MS, false);

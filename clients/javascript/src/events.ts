@@ -5,20 +5,28 @@ import type { TicketingError } from "./errors.js";
 import type { ReleaseOutcome } from "./lock.js";
 
 /**
- * Gets the events of a broker, for example for metrics. It is called in the event loop, so it must return soon. Its functions
- * may be async. If one fails, Node.js prints a warning, and no call is disturbed.
- * The events of an acquire or a release run in that call's context of `AsyncLocalStorage`.
+ * Receives a broker's events, for example to record metrics. The methods run in the event loop, so
+ * they must not block, but they may be async. If one throws or rejects, Node.js prints a warning
+ * and the broker continues.
+ *
+ * The events of an acquire or a release run in that call's `AsyncLocalStorage` context.
  */
 export interface BrokerListener {
-  /** A connection is usable. */
+  /** Called when a connection has completed its handshake. */
   connected?(event: { readonly address: string }): unknown;
-  /** A connection has ended, or an attempt to connect has failed. */
+  /** Called when a connection ends or a connection attempt fails. */
   disconnected?(event: { readonly address: string; readonly reason: string }): unknown;
-  /** A call has its lock, after `waitMs`. It still fails if the lease runs out before the caller gets the ticket. */
+  /**
+   * Called when a lock is granted, `waitMs` after the acquire began. The acquire can still fail if
+   * the lease runs out before the caller gets the ticket.
+   */
   acquired?(event: { readonly keys: readonly string[]; readonly waitMs: number }): unknown;
-  /** A call failed or was cancelled, after `waitMs`. */
+  /** Called when an acquire fails or is cancelled, `waitMs` after it began. */
   acquireFailed?(event: { readonly keys: readonly string[]; readonly error: TicketingError; readonly waitMs: number }): unknown;
-  /** A release has ended, `heldMs` after the grant. There are also releases in the background. */
+  /**
+   * Called when a release succeeds or fails, `heldMs` after the grant. This includes releases that
+   * the broker starts in the background.
+   */
   released?(event: {
     readonly keys: readonly string[];
     readonly outcome: ReleaseOutcome | TicketingError;
@@ -27,7 +35,7 @@ export interface BrokerListener {
 }
 
 class EventContext extends AsyncResource {
-  /** Tells Jest's search for open handles that this keeps no process alive. */
+  /** Tells Jest's open handle detection that this resource doesn't keep the process alive. */
   hasRef(): boolean {
     return false;
   }
@@ -38,7 +46,10 @@ export function callContext(): AsyncResource {
   return new EventContext("TicketingEvent");
 }
 
-/** The context of events that no call has caused. That of a broker's sockets may belong to the request that first needed it. */
+/**
+ * The async context for events that no call caused. A socket's own context won't do, because it may
+ * belong to whichever web request created the broker.
+ */
 export const NO_CALL = callContext();
 
 /** Calls a listener, by default in the current context. */

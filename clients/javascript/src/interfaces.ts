@@ -1,11 +1,12 @@
-// The types for code that a test runs without a server. The classes have private fields, so only they are of their own types.
+// Interfaces for test fakes. A fake can't have the type `Broker` or `Ticket`, because those classes
+// have private fields.
 
 import type { Key } from "./keys.js";
 import type { ReleaseOutcome } from "./lock.js";
 import type { AcquireOptions } from "./options.js";
 import type { TicketDomain } from "./ticket.js";
 
-/** The members of a `Ticket`, which a fake can have too. */
+/** The public members of `Ticket`. Implement this interface to fake a ticket in tests. */
 export interface TicketLike extends AsyncDisposable {
   readonly keys: readonly string[];
   readonly token: bigint;
@@ -17,7 +18,7 @@ export interface TicketLike extends AsyncDisposable {
   abandon(): void;
 }
 
-/** The methods of a `Broker` that take locks, which a fake can have too. */
+/** The locking methods of `Broker`. Accept this type in your code so that tests can pass a fake. */
 export interface BrokerLike {
   acquire(key: Key, options: AcquireOptions): Promise<TicketLike>;
   acquireSet(keys: Iterable<Key>, options: AcquireOptions): Promise<TicketLike>;

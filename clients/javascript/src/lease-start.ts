@@ -1,4 +1,5 @@
-// Tells when the server decided about an acquire: a lease counts from then. BEHAVIOUR.md, "Lease".
+// Finds a lower bound for when the server granted a lock. The client counts the lease from that
+// time. BEHAVIOUR.md, "Lease".
 
 import { Alarm, now, type Moment } from "./clock.js";
 import { ANSWER_GRACE_MS, PROBE_MS } from "./limits.js";
@@ -6,23 +7,32 @@ import { isFromFollower } from "./protocol.js";
 import { probeRequest, type Answer, type Request } from "./request.js";
 import type { Session } from "./session.js";
 
-/** If a request gets such an answer, the server decides later answers after that request was sent. */
+/**
+ * The replies that advance the lower bound. When a request gets one of these, all later replies
+ * were decided after that request was sent.
+ */
 const PROOFS: ReadonlySet<string> = new Set(["A", "S", "R", "G", "N", "T"]);
 
-/** The times of a session's answers. Asks the server for more if an acquire waits for long. */
+/**
+ * Tracks one session's lower bound for lease starts, and sends probes to keep it recent while
+ * acquires are waiting.
+ */
 export class LeaseStart {
   readonly #session: Session;
   readonly #unanswered: ReadonlyMap<bigint, Request>;
-  /** Whether the server sends answers in the order in which it decided them. Only those that confirm withdrawals do. */
+  /**
+   * Whether the server is known to answer in the order of its decisions. Servers that confirm
+   * withdrawals do.
+   */
   #ordered = false;
-  /** When the latest request was sent that got a proof. */
+  /** The send time of the latest request whose reply advanced the lower bound. */
   #provenAt: Moment | undefined;
   readonly #nextCheck = new Alarm(() => this.#check());
   #checking = false;
   #asking = false;
   /** When the last probe was created. */
   #askedAt = 0;
-  /** The number of checks since then. */
+  /** How many checks have found the last probe unanswered. */
   #checkCount = 0;
   #stopped = false;
 
@@ -35,23 +45,23 @@ export class LeaseStart {
     return this.#asking;
   }
 
-  /** Returns a time before the decision about a request that has no answer yet. */
+  /** Returns the earliest time at which the server can have decided this unanswered request. */
   timeBefore({ sentAt }: Request): Moment {
     return this.#ordered ? later(sentAt, this.#provenAt) : sentAt;
   }
 
-  /** Learns from an answer what it proves about later ones. */
+  /** Updates the lower bound from an answer. */
   learn(request: Request, { op }: Answer): void {
     if (PROOFS.has(op)) this.#provenAt = later(request.sentAt, this.#provenAt);
     if ((request.role === "withdrawal" || request.role === "probe") && op === "R") this.#ordered = true;
   }
 
-  /** Sends a probe to a node that may have lost its leadership, unless one is unanswered. */
+  /** Probes a node that may have lost its leadership, unless a probe is already outstanding. */
   askForSignOfLife(): void {
     if (!this.#asking) this.#ask();
   }
 
-  /** Checks once a second whether the server has to be asked, for as long as acquires wait. */
+  /** Starts checking about once a second whether a probe is needed, until no acquire is waiting. */
   watch(): void {
     if (this.#checking || this.#stopped) return;
     this.#checking = true;
@@ -84,7 +94,8 @@ export class LeaseStart {
 
   /** Closes the connection if the last probe has had no answer for too long, and nothing else was received. */
   #checkSilence(): void {
-    // The time alone proves nothing: while the event loop is busy, no answer is read.
+    // Count checks rather than elapsed time, because no answer is read while the event loop is
+    // busy.
     this.#checkCount += 1;
     if (this.#checkCount * PROBE_MS >= ANSWER_GRACE_MS) this.#session.closeIfSilent(this.#askedAt);
   }
@@ -95,7 +106,8 @@ export class LeaseStart {
     this.#checkCount = 0;
     const probe = probeRequest((outcome) => {
       this.#asking = false;
-      // An older server proves nothing. A follower may lead again.
+      // Stop probing an older server, which doesn't support probes. Keep probing a follower, which
+      // may become the leader.
       if (outcome.type === "answered" && outcome.reply.op !== "R" && !isFromFollower(outcome.reply)) this.stop();
     });
     this.#session.submit(probe);

@@ -16,7 +16,10 @@ export class Lease {
     this.#from = from;
   }
 
-  /** The monotonic clock stands still while the machine is suspended, and the server's does not. So this can move earlier. */
+  /**
+   * The end of the lease on the monotonic clock. That clock stops while this machine is suspended
+   * but the server's keeps running, so a suspension moves the end earlier.
+   */
   get validBefore(): number {
     const unseenMs = unseenSince(this.#from);
     if (unseenMs > SUSPENSION_MS_MIN) this.#lostMs = Math.max(this.#lostMs, unseenMs);

@@ -2,7 +2,10 @@
 
 import type { TicketingError } from "./errors.js";
 
-/** A definite answer to a release. With `"not-held"`, the token held no lock, for example because the lease had ended. */
+/**
+ * The server's answer to a release. `"not-held"` means that the ticket no longer held the lock, for
+ * example because the lease had ended or an earlier attempt had already released it.
+ */
 export type ReleaseOutcome = "not-held" | "released";
 
 /** How a release or a withdrawal ended. */

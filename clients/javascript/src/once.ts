@@ -1,6 +1,9 @@
 // An event that happens at most once.
 
-/** Costs less than an `AbortController`, which creates an exception with a stack trace. */
+/**
+ * A one-time event. It is cheaper than `AbortController`, whose `abort` creates an exception with a
+ * stack trace.
+ */
 export class Once {
   #happened = false;
   readonly #watchers = new Set<() => void>();
@@ -9,7 +12,7 @@ export class Once {
     return this.#happened;
   }
 
-  /** Makes it happen. Calls the watchers in the order in which they were added. */
+  /** Fires the event, calling the watchers in the order in which they were added. */
   happen(): void {
     this.#happened = true;
     for (const watcher of this.#watchers) {
@@ -18,7 +21,7 @@ export class Once {
     }
   }
 
-  /** Calls `watcher` when it happens. Does nothing if it has already happened. */
+  /** Calls `watcher` when the event fires. Does nothing if it has already fired. */
   watch(watcher: () => void): void {
     if (!this.#happened) this.#watchers.add(watcher);
   }

@@ -1,6 +1,7 @@
-// What pasting leaves in a value: blanks and quotes. BEHAVIOUR.md, "URL and environment".
+// Cleans up the blanks and quotes that copying and pasting leaves in a value. BEHAVIOUR.md, "URL
+// and environment".
 
-/** White space, controls and characters without a shape. */
+/** White space, control characters and other invisible characters. */
 const BLANK =
   "[\\x01-\\x20\\x7f-\\xa0\\xad\\u034f\\u061c\\u115f\\u1160\\u1680\\u180e\\u2000-\\u200f\\u2028-\\u202f\\u205f-\\u206f" +
   "\\u3000\\u3164\\ufeff\\uffa0\\ufff9-\\ufffb\\u{e0000}-\\u{e007f}]";
@@ -23,7 +24,10 @@ export function cleaned(text: string): string {
   return QUOTED.test(trimmed) ? withoutOuterBlanks(trimmed.slice(1, -1)) : trimmed;
 }
 
-/** Returns an end for a message that names the first blank or curly quote, or nothing if there is none. */
+/**
+ * Returns a suffix for an error message that identifies the text's first blank or curly quote, or
+ * "" if it has none.
+ */
 export function strayHint(text: string): string {
   const code = STRAY.exec(text)?.[0].codePointAt(0);
   if (code === undefined) return "";

@@ -1,4 +1,4 @@
-// The broker's limit on pending acquires, and the calls that wait for their turn under it.
+// Enforces the broker's limit on pending acquires, and queues adapters' calls until there is room.
 
 import { Alarm } from "./clock.js";
 import { ClientCapacityError, ClosedError, type TicketingError } from "./errors.js";
@@ -14,7 +14,7 @@ type OnTurn = (refusal: TicketingError | undefined) => void;
 export class PendingCalls {
   readonly #countMax: number;
   readonly #calls = new Set<PendingCall>();
-  /** In the order of their arrival, with the alarms that end their waits. */
+  /** The calls that are waiting for room, in order of arrival, each with its timeout alarm. */
   readonly #waiting = new Map<OnTurn, Alarm>();
 
   constructor(countMax: number) {
@@ -38,7 +38,10 @@ export class PendingCalls {
     }
   }
 
-  /** Calls `onTurn` when it may add a call, which it must do at once, or with an error after `ms`. */
+  /**
+   * Calls `onTurn` when there is room, and `onTurn` must then add its call synchronously. It gets
+   * an error instead if `ms` passes or the broker closes first.
+   */
   waitForTurn(ms: number, onTurn: OnTurn): void {
     const alarm = new Alarm(() => {
       const message = `${this.#countMax} calls are pending on this broker, and this one did not get its turn; raise pendingCountMax`;

@@ -28,7 +28,7 @@ export function isNotServing(reply: Reply): boolean {
   return reply.op === "E" && (reply.code === ERROR_NOT_ACTIVE || reply.code === ERROR_NO_LEADER);
 }
 
-/** Whether the answer says only that the node is not the leader, or no longer. */
+/** Whether the reply only means that this node isn't currently serving as the leader. */
 export function isFromFollower(reply: Reply): boolean {
   return reply.op === "M" || reply.op === "I" || isNotServing(reply);
 }

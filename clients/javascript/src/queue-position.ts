@@ -1,8 +1,8 @@
-// The times by which a request that is sent again keeps its place in the queue. Protocol, "Note".
+// The timestamps that let a resent acquire keep its place in the queue. Protocol, "Note".
 
 /** The queue position of a call with a wait. */
 export interface QueuePosition {
-  /** When its acquire was first sent, on the broker's {@link EnqueueClock}. 0 until then. */
+  /** When the call's acquire was first sent, on the broker's {@link EnqueueClock}. 0 until then. */
   firstSentAt: number;
 }
 
@@ -10,13 +10,16 @@ export interface QueuePosition {
 export class EnqueueClock {
   #last = 0;
 
-  /** Returns the time of a first sending. */
+  /** Returns a unique timestamp for an acquire that is being sent for the first time. */
   take(nowMs: number): number {
     this.#last = Math.max(this.#last + 1, Math.floor(nowMs * 1000));
     return this.#last;
   }
 
-  /** Returns the time of a queue position hint, which is before no first sending. */
+  /**
+   * Returns the current time for a queue position hint. It is at least as late as every timestamp
+   * from `take`.
+   */
   read(nowMs: number): number {
     return Math.max(this.#last, Math.floor(nowMs * 1000));
   }

@@ -12,26 +12,29 @@ export type Answer = Exclude<Reply, { op: "L" }>;
 export type Outcome =
   /** The server answered. It decided the answer after `decidedAfter`. */
   | { readonly type: "answered"; readonly reply: Answer; readonly decidedAfter: Moment }
-  /** No byte was sent, or the request was withdrawn. */
+  /** The request ended before any of it was sent. */
   | { readonly type: "unsent" }
   /** The request may have been sent, and its caller gets no answer. */
   | { readonly type: "lost" };
 
-/** The first renewal follows the grant, or comes late, when the work has begun. Only a first renewal can be refused. */
+/**
+ * A first renewal is sent right after the grant, or "late" if an ordinary lock becomes a long hold
+ * during the work. Only a first renewal's refusal is reported. Later renewals are retried.
+ */
 export type RenewalRole = "first-renewal" | "late-first-renewal" | "later-renewal";
 
 const NEVER: Moment = { monotonic: 0, wall: 0 };
 
-/** It counts as sent before its first byte is passed to the socket. */
+/** One request frame and its state. It counts as sent just before it is passed to the socket. */
 export class Request {
   state: "done" | "queued" | "sent" = "queued";
   /** When sending began. */
   sentAt = NEVER;
   /** When the answer to an acquire is overdue. */
   overdueAt = 0;
-  /** Its id in the session that sent it. */
+  /** The request id, which is unique within its session. 0 until the request is sent. */
   id = 0n;
-  /** The session that sent it. */
+  /** The session that sent this request. */
   session: Session | undefined;
 
   constructor(
@@ -39,9 +42,11 @@ export class Request {
     /** Encodes the request just before it is sent. */
     readonly encode: (request: Request) => Buffer,
     readonly listener: (outcome: Outcome) => void,
-    /** What an `R` or `G` is that releases no lock. */
+    /**
+     * The request's real purpose, if it uses a release opcode for something other than a release.
+     */
     readonly role?: RenewalRole | "hint" | "probe" | "withdrawal",
-    /** Of an acquire with a wait. */
+    /** The call's queue position. Only set for an acquire whose wait is above 0. */
     readonly position?: QueuePosition,
   ) {}
 
@@ -49,7 +54,7 @@ export class Request {
     return this.kind === "A" || this.kind === "S";
   }
 
-  /** Returns the frame to send. */
+  /** Marks the request as sent, and returns its frame. */
   send(session: Session, id: bigint, now: Moment): Buffer {
     this.state = "sent";
     this.session = session;
@@ -82,7 +87,10 @@ export function acquireRequest(
   return new Request(keys.length === 1 ? "A" : "S", encode, listener, undefined, position);
 }
 
-/** Creates the queue position hint that lets the next acquire keep its place. Its answer means nothing. */
+/**
+ * Creates the queue position hint that lets the next acquire keep its place. The hint's answer is
+ * ignored.
+ */
 export function hintRequest(firstSentAt: number, now: number): Request {
   return new Request(
     "R",
@@ -97,7 +105,7 @@ export function releaseRequest(keys: readonly Buffer[], token: bigint, listener:
   return new Request(keys.length === 1 ? "R" : "G", ({ id }) => encodeRelease(id, token, keys), listener);
 }
 
-/** Creates a renewal of the lease. `key` is the grant's first. */
+/** Creates a renewal of the lease. `key` is the first key of the lock. */
 export function renewalRequest(key: Buffer, token: bigint, role: RenewalRole, listener: (outcome: Outcome) => void): Request {
   return new Request("G", ({ id }) => encodeRenewal(id, token, key), listener, role);
 }
@@ -107,7 +115,10 @@ export function withdrawalRequest(acquire: Request, listener: (outcome: Outcome)
   return new Request("R", ({ id }) => encodeWithdrawal(id, acquire), listener, "withdrawal");
 }
 
-/** Creates a withdrawal that names itself. It changes nothing, but its answer proves that earlier acquires still wait. */
+/**
+ * Creates a probe, which is a withdrawal of its own request id. It changes nothing, but its answer
+ * shows that unanswered acquires were still waiting.
+ */
 export function probeRequest(listener: (outcome: Outcome) => void): Request {
   return new Request("R", (request) => encodeWithdrawal(request.id, request), listener, "probe");
 }

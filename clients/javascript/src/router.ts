@@ -17,7 +17,9 @@ const NONE: ReadonlySet<Session> = new Set();
 
 /** A call that can wait for a usable connection. */
 export interface Caller {
-  /** From {@link Router.nextTurn}, when the call began. */
+  /**
+   * The call's sequence number from {@link Router.nextTurn}. Waiting calls resume in this order.
+   */
   readonly turn: number;
   attempt(): void;
 }
@@ -38,9 +40,12 @@ export class Router implements SessionOwner {
   readonly #tokenHasColon: boolean;
   #turnCount = 0;
   #leaderSlot: number | undefined;
-  /** The slot of the last `M` or `L`. Unlike `#leaderSlot`, it stays when the connection to that node fails. */
+  /**
+   * The leader's slot according to the latest redirect or announcement. Unlike `#leaderSlot`, it
+   * isn't cleared when the connection to that node fails.
+   */
   #namedSlot: number | undefined;
-  /** The position of the connection that took the last request, or of the next in turn. */
+  /** The index of the connection to try first, unless the leader is known and connected. */
   #current = 0;
 
   constructor(config: BrokerConfig) {
@@ -97,19 +102,25 @@ export class Router implements SessionOwner {
     return new NotConnectedError(`no server could be reached: ${[...troubles].join("; ")}`);
   }
 
-  /** Returns the error of a call that was sent on to this slot, if no usable connection has it. */
+  /**
+   * Returns the error for a call that was redirected to this slot, or `undefined` if that node is
+   * connected.
+   */
   leaderUnreachable(slot: number): TicketingError | undefined {
     const reason = this.#slots.whyUnreachable(slot);
     return reason === undefined ? undefined : new NotConnectedError(reason);
   }
 
-  /** Returns an error if no connection is usable, or none to the leader that was named last. */
+  /** Returns an error if the broker isn't connected to any server, or to the last known leader. */
   obstacle(): TicketingError | undefined {
     if (!this.anyUsable) return this.unreachable();
     return this.#namedSlot === undefined ? undefined : this.leaderUnreachable(this.#namedSlot);
   }
 
-  /** Calls `watcher` whenever a connection becomes usable. Returns a function that stops this. */
+  /**
+   * Calls `watcher` whenever a connection becomes usable. Returns a function that removes the
+   * watcher.
+   */
   watch(watcher: () => void): () => void {
     this.#watchers.add(watcher);
     return () => this.#watchers.delete(watcher);
@@ -145,7 +156,7 @@ export class Router implements SessionOwner {
     if (slot !== undefined) this.#slots.hurry(slot);
   }
 
-  /** Lets the next connection in turn take over, if this one takes the requests. */
+  /** Stops preferring this connection, so that requests move on to the next one. */
   #leave(connection: Connection | undefined): void {
     if (this.#slots.owner(this.#leaderSlot) === connection) this.#leaderSlot = undefined;
     if (this.#connections[this.#current] === connection) this.#current = (this.#current + 1) % this.#connections.length;

@@ -1,4 +1,5 @@
-// Which connection leads to which slot of a cluster. The addresses may be in any order: the hello names the slot.
+// Maps a cluster's slots to connections. Addresses may be listed in any order, so each node's slot
+// is taken from its hello.
 
 import type { Connection } from "./connection.js";
 import { ProtocolError } from "./protocol.js";
@@ -17,7 +18,10 @@ export class Slots {
     return slot === undefined ? undefined : this.#owners.get(slot);
   }
 
-  /** Gives the connection the slot of its hello. Throws if a usable connection has that slot. */
+  /**
+   * Records the slot from a connection's hello. Throws if another usable connection already has
+   * that slot.
+   */
   claim(connection: Connection, slot: number): void {
     this.#greeted.add(connection);
     for (const [former, owner] of this.#owners) if (owner === connection) this.#owners.delete(former);
@@ -29,7 +33,9 @@ export class Slots {
     this.#owners.set(slot, connection);
   }
 
-  /** Ends the back-off of each connection that may lead to this slot, unless a usable one does. */
+  /**
+   * If this slot's node isn't connected, ends the back-off of every connection that may lead to it.
+   */
   hurry(slot: number): void {
     const owner = this.#owners.get(slot);
     if (owner?.session !== undefined) return;

@@ -9,7 +9,7 @@ import { checkSize, invalidInput, parseFingerprint, parseHosts, parseUrl, type T
 
 export type Environment = Readonly<Record<string, string | undefined>>;
 
-/** What the variables other than the URL say. */
+/** The settings from environment variables other than `TICKETING_URL`. */
 type Variables = { readonly [Name in keyof Target]-?: Target[Name] | undefined };
 
 const URL_VARIABLE = "TICKETING_URL";
@@ -49,7 +49,7 @@ export function targetOfEnvironment(environment: Environment): Target {
   return complete(target, url === undefined ? VARIABLES.addresses : URL_VARIABLE);
 }
 
-/** Reads the token file. */
+/** Combines a target with the caller's options, reading the token file if there is one. */
 export function brokerOptions(target: Target, options: UrlOptions): BrokerOptions {
   checkUrlOptions(options);
   const { addresses, fingerprint, ca: caFile, serverName } = target;
@@ -59,7 +59,10 @@ export function brokerOptions(target: Target, options: UrlOptions): BrokerOption
   return { addresses, fingerprint, token, tls, pendingCountMax, listener, clientName };
 }
 
-/** The broker would find these errors too, but it quotes the host, which may be a token in the wrong place. */
+/**
+ * Checks that the target's fingerprint and token suit its addresses. The broker checks this too,
+ * but its error may quote the host, which could be a misplaced token.
+ */
 function complete(target: Target, source: string): Target {
   const isCluster = target.addresses.length > 1;
   if (isCluster && target.fingerprint === undefined) {

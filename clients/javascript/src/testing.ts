@@ -14,28 +14,38 @@ const REMEDY = `install it with \`npm install --save-dev ${SERVER}\`, put it on 
 export interface TestServerOptions {
   /** 1 for a single server, or 3 or 5 for a cluster. Default: 1. */
   readonly nodes?: 1 | 3 | 5 | undefined;
-  /** Uses TLS, with an authority of its own. */
+  /** Whether the server uses TLS, with a temporary CA. Default: false. */
   readonly tls?: boolean | undefined;
-  /** Allows long holds. */
+  /** Whether the server allows long holds. Default: false. */
   readonly longHolds?: boolean | undefined;
-  /** Path of `ticketing-server`. Default: the program of the npm package of that name, or else the one on the `PATH`. */
+  /**
+   * The path of `ticketing-server`. By default, it is taken from the npm package of that name, or
+   * else from the `PATH`.
+   */
   readonly program?: string | undefined;
 }
 
 /** A running server or cluster on free loopback ports. */
 export interface TestServer extends AsyncDisposable {
-  /** Returns the value for `TICKETING_URL` or `Broker.fromUrl`. It may have a token. */
+  /**
+   * Returns the URL to use for `TICKETING_URL` or `Broker.fromUrl`. It may contain a client token.
+   */
   url(): string;
   /** Returns a new broker, which is closed when the server stops. */
   broker(options?: UrlOptions): Broker;
-  /** Closes these brokers, and waits until the server has ended. It can be called more than once. */
+  /**
+   * Closes the brokers that `broker()` created, stops the server and waits for it to exit. Stopping
+   * twice is safe.
+   */
   stop(): Promise<void>;
 }
 
 /**
- * Starts `ticketing-server dev`, and waits until it grants locks. The server ends with this process at the latest.
+ * Starts `ticketing-server dev`, and waits until it grants locks. If you don't stop the server, it
+ * exits when this process does.
  *
- * @throws An error with the server's standard error, if it ends or is not ready within 30 s.
+ * @throws Error if the program can't be started, exits early or isn't ready within 30 s. The
+ * message includes the server's standard error.
  */
 export async function startServer(options: TestServerOptions = {}): Promise<TestServer> {
   const flags = checkedFlags(options);
@@ -78,7 +88,10 @@ interface ServerPackage {
   programPath(name: string): string;
 }
 
-/** Looks for the package from the working directory, and then from this file. */
+/**
+ * Finds the server program. Resolves its npm package from the working directory, then from this
+ * file, and falls back to the `PATH`.
+ */
 async function findProgram(): Promise<{ program: string; remedy: string }> {
   let remedy = REMEDY;
   const loaders: (() => unknown)[] = [

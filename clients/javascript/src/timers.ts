@@ -6,13 +6,16 @@ import { scheduler } from "node:timers/promises";
 import { MessageChannel } from "node:worker_threads";
 
 interface Timers {
-  /** Calls `run` after `ms`. Returns a function that cancels this. The process stays alive for a timer that is awaited. */
+  /**
+   * Calls `run` after `ms`, and returns a function that cancels the timer. With `isAwaited`, the
+   * timer keeps the process alive.
+   */
   readonly startTimer: (run: () => void, ms: number, isAwaited: boolean) => () => void;
-  /** Calls `run` after the event loop has looked for I/O. */
+  /** Calls `run` after the event loop has polled for I/O. */
   readonly soon: (run: () => void) => void;
 }
 
-// Fakes that are installed later replace the module's properties, and not these.
+// Capture the functions now, so that fake timers installed later don't affect them.
 const { setTimeout, clearTimeout, setImmediate } = timers;
 
 const plain: Timers = {
@@ -24,7 +27,10 @@ const plain: Timers = {
   soon: (run) => void setImmediate(run),
 };
 
-/** Slower, but no test runner fakes the timeout of a socket. That keeps no process alive, so an open port does. */
+/**
+ * Slower timers for when fakes are already installed. They use socket timeouts, which test runners
+ * don't fake. Those don't keep the process alive, so an open message port does that.
+ */
 const unfakeable: Timers = {
   startTimer(run, ms, isAwaited) {
     const socket = new Socket();
@@ -43,12 +49,12 @@ const unfakeable: Timers = {
   soon: (run) => void scheduler.yield().then(run),
 };
 
-/** A fake has another name than the function that it replaces. */
+/** Whether the captured timers are real. Fakes are recognised by their different function names. */
 const areReal = Object.entries({ setTimeout, clearTimeout, setImmediate }).every(([name, found]) => found.name === name);
 
 export const { startTimer, soon } = areReal ? plain : unfakeable;
 
-/** Resolves after the event loop has looked for I/O. */
+/** Resolves after the event loop has polled for I/O. */
 export function nextTurn(): Promise<void> {
   return new Promise(soon);
 }

@@ -1,16 +1,22 @@
-// Parses a URL, without I/O. BEHAVIOUR.md, "URL and environment".
-// No message quotes the URL, because a token may stand in the wrong place.
+// Parses a URL, without I/O. BEHAVIOUR.md, "URL and environment". Errors don't quote the URL,
+// because any part of it could be a misplaced token.
 
 import { isIP } from "node:net";
 import { InvalidInputError } from "./errors.js";
 import { PORT_DEFAULT, PORT_MAX, SETTING_SIZE_BYTES_MAX } from "./limits.js";
 import { cleaned, hasBlank, strayHint, withoutOuterBlanks } from "./pasted.js";
 
-/** Where the servers are and how to connect to them, as a URL or the environment says. It has the token, so it is never shown. */
+/**
+ * The connection settings from a URL or the environment. Don't print them, because they may include
+ * the client token.
+ */
 export interface Target {
-  /** Each with its port. */
+  /** The servers' addresses, each as `host:port`. */
   readonly addresses: readonly string[];
-  /** With `system`, `ca` replaces the system's authorities. */
+  /**
+   * The TLS mode. `system` verifies certificates against `ca` if that is set, and otherwise against
+   * the CAs that Node.js trusts.
+   */
   readonly tls: "off" | "system" | "insecure";
   readonly fingerprint?: string | undefined;
   readonly token?: string | undefined;
@@ -21,13 +27,16 @@ export interface Target {
 
 const PARAMETERS = ["fingerprint", "token_file", "ca", "server_name"];
 
-/** Refuses a URL or a variable that is not worth parsing. */
+/** Rejects a URL or environment variable that is too long to be valid. */
 export function checkSize(text: string, source: string): void {
   if (text.length <= SETTING_SIZE_BYTES_MAX) return;
   throw invalidInput(source, `it is longer than ${SETTING_SIZE_BYTES_MAX} bytes; check where its value comes from`);
 }
 
-/** Parses a URL that variables may still complete. `source` names it in errors. */
+/**
+ * Parses a URL. It may be incomplete, because environment variables can supply the rest. `source`
+ * is the URL's label in errors.
+ */
 export function parseUrl(given: string, source: string): Target {
   checkSize(given, source);
   const url = cleaned(given);
@@ -77,7 +86,7 @@ export function parseHosts(hosts: string, source: string): string[] {
   throw invalidInput(source, `it has ${addresses.length} hosts; give 1 for a single server, or all 3 or 5 of a cluster`);
 }
 
-/** Returns the digits in lower case. */
+/** Validates a fingerprint, and returns it in lower case. */
 export function parseFingerprint(digits: string | undefined, source: string): string | undefined {
   if (digits === undefined || /^[0-9a-f]{64}$/i.test(digits)) return digits?.toLowerCase();
   throw invalidInput(source, "the fingerprint must be 64 hexadecimal digits, as the server prints it");

@@ -1,4 +1,5 @@
-// Keeps a wrong address from looking like a healthy standby. BEHAVIOUR.md, "A long wait that no server takes".
+// Warns when a long wait isn't in any server's queue, so that a wrong address doesn't look like a
+// healthy standby. BEHAVIOUR.md, "A long wait that no server takes".
 
 import { now } from "./clock.js";
 import { NO_CALL } from "./events.js";
@@ -8,7 +9,7 @@ import { UNTAKEN_WARNING_MS, WARNING_PAUSE_MS } from "./limits.js";
 /** When each broker last warned. */
 const warnedAt = new WeakMap<object, number>();
 
-/** Counts for how long no server has taken one long wait. */
+/** Tracks how long one long wait has gone without being queued by a server. */
 export class WaitWarning {
   readonly #broker: object;
   readonly #key: string;
@@ -19,7 +20,7 @@ export class WaitWarning {
     this.#key = key;
   }
 
-  /** Counts from now, because a server had the request until now. */
+  /** Restarts the count, because the request was in a server's queue until now. */
   reset(): void {
     this.#since = now();
   }

@@ -7,10 +7,13 @@ export interface Logger {
   error(message: string): void;
 }
 
-/** Whether a lock was held until its release. With an error it was, but the server has not confirmed the release. */
+/**
+ * How an adapter's lock ended. An error means that the lease was valid when the release began, but
+ * the release wasn't confirmed.
+ */
 export type Ending = TicketingError | "lost" | "released";
 
-/** A lock whose end is logged, unless its release comes first. */
+/** A lock that logs an error if its lease ends before it is released. */
 export interface Held {
   readonly ticket: Ticket;
   /** Logs an error with the keys and the token. */
@@ -18,7 +21,9 @@ export interface Held {
   release(): Promise<Ending>;
 }
 
-/** `whyEnded` may know more about an early end of the lock than that it has happened. */
+/**
+ * Wraps a ticket so that losing the lock is logged. `whyEnded` can supply a more specific message.
+ */
 export function watched(ticket: Ticket, logger: Logger, whyEnded?: () => string | undefined): Held {
   const log = (message: string): void => {
     const keys = ticket.keys.map((key) => JSON.stringify(key)).join(", ");
@@ -30,7 +35,7 @@ export function watched(ticket: Ticket, logger: Logger, whyEnded?: () => string 
   else signal.addEventListener("abort", onEnd);
   let hasEnded: boolean | undefined;
   const release = async (): Promise<Ending> => {
-    // Reading the signal reports an end that a busy event loop has not seen yet.
+    // Reading `ticket.signal` checks the clock, in case a busy event loop has delayed the abort.
     hasEnded ??= ticket.signal.aborted;
     signal.removeEventListener("abort", onEnd);
     const outcome = await ticket.release().catch((error: unknown) => error as TicketingError);
@@ -42,7 +47,10 @@ export function watched(ticket: Ticket, logger: Logger, whyEnded?: () => string 
   return { ticket, log, release };
 }
 
-/** Whether another has the lock. Not `instanceof`: the broker may be of the client's other module format. */
+/**
+ * Whether the acquire timed out, which means that someone else holds the lock. Avoids `instanceof`,
+ * because the ESM and CommonJS builds each have their own error classes.
+ */
 export function isTimeout(error: unknown): boolean {
   return (error as TicketingError).code === "Timeout";
 }

@@ -1,18 +1,19 @@
-// The rule for names that all Ticketing adapters share.
+// Turns lock names into keys, in the same way as all other Ticketing adapters.
 
 import { createHash } from "node:crypto";
 import { TextEncoder } from "node:util";
 import { InvalidInputError } from "../errors.js";
 
 export const MARKER_SUFFIX = "#min";
-/** Leaves room for the marker's suffix. */
+/** The longest key for a name, which leaves room for `MARKER_SUFFIX`. */
 const KEY_SIZE_BYTES_MAX = 124;
 /** How much of a longer name stays readable before its hash. */
 const HEAD_SIZE_BYTES_MAX = 59;
 
 /**
- * Returns the key of the lock for a name. Space, LF, CR, `%` and `#` are percent-encoded, and a result above 124 bytes is cut
- * and ends with `#` and its SHA-256.
+ * Returns the key that the adapters lock for `prefix + name`. Space, LF, CR, `%` and `#` are
+ * percent-encoded. A result longer than 124 bytes is truncated, and `#` and its SHA-256 hash are
+ * appended.
  */
 export function lockKey(prefix: string, name: string): string {
   const key = (prefix + name).replace(/[ \n\r%#]/g, (character) => encodeURIComponent(character));
@@ -25,9 +26,9 @@ export function lockKey(prefix: string, name: string): string {
 }
 
 /**
- * Returns a valid key for a name that comes from data, such as a path or a URL, by the rule of all Ticketing adapters. It also
- * changes some valid keys, such as those with `%`. So all programs that lock a key must adopt it together, or they no longer
- * exclude each other.
+ * Turns a name that comes from data, such as a path or URL, into a valid key by escaping and
+ * shortening it. This also changes some valid keys, such as those containing `%`, so all programs
+ * that share a key must adopt it together, or they will no longer exclude each other.
  *
  * @throws InvalidInputError if the name is empty or not valid Unicode.
  */

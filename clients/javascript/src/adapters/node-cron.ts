@@ -12,25 +12,31 @@ import { checkFinished, checkHeld, LEASE_SECONDS_DEFAULT, Runs } from "./runs.js
 
 export { lockKey };
 
-/** About 24 days. */
+/** The largest `distributedLease`: about 24 days. */
 const MINIMUM_MS_MAX = 2 ** 31 - 1;
 
 export interface CoordinatorOptions {
-  /** Longest time of one run: whole seconds, from the lease to 30 days. */
+  /** How long one run may hold its lock, in whole seconds, from `lease` up to 30 days. */
   readonly holdMax: number;
-  /** Whole seconds, 1 to 250. A dead process's lock is free within the lease plus an eighth. Default: 30. */
+  /**
+   * The lease in whole seconds, from 1 to 250. If the process dies, its lock is freed within the
+   * lease plus an eighth. Default: 30.
+   */
   readonly lease?: number | undefined;
-  /** Stands before each name in its key. Default: none. */
+  /** Text to prepend to each run's name to form its key. Default: none. */
   readonly prefix?: string | undefined;
-  /** Gets lost holds. Default: `console`. */
+  /** Logs lost locks and failed releases. Default: `console`. */
   readonly logger?: { error(message: string): void } | undefined;
 }
 
-/** Lets one host run each scheduled time of a task. It needs a server that allows long holds. */
+/**
+ * Makes each scheduled run of a node-cron task happen on just one host. The server must allow long
+ * holds.
+ */
 export class TicketingCoordinator implements RunCoordinator {
   readonly #runs: Runs;
   readonly #prefix: string;
-  /** By node-cron's name of the run. */
+  /** The locks of this process's active runs, by node-cron's name for the run. */
   readonly #running = new Map<string, Held>();
 
   /** @throws InvalidInputError if an option is invalid. */
@@ -44,15 +50,17 @@ export class TicketingCoordinator implements RunCoordinator {
   }
 
   /**
-   * Returns false if the run goes on somewhere, or began less than `ttlMs` ago. That is the task's `distributedLease`.
+   * Called by node-cron to lock a run. Returns false if the run is in progress on any host, or
+   * began less than `ttlMs` ago. `ttlMs` is the task's `distributedLease`.
    *
-   * @throws A `TicketingError` for any other reason not to run, such as `HoldRefusedError`.
+   * @throws TicketingError if the run can't be locked for another reason, such as
+   * `HoldRefusedError`.
    */
   async shouldRun(name: string, ttlMs: number): Promise<boolean> {
     if (!(ttlMs > 0 && ttlMs <= MINIMUM_MS_MAX)) {
       throw new InvalidInputError(`distributedLease ${ttlMs}: it must be above 0 and at most ${MINIMUM_MS_MAX} (milliseconds)`);
     }
-    // A run that has lost its hold may still go on in this process.
+    // A run that has lost its lock may still be working in this process.
     if (this.#running.has(name)) return false;
     const held = await this.#runs.begin(lockKey(this.#prefix, name), ttlMs);
     if (held !== undefined) this.#running.set(name, held);

@@ -14,12 +14,15 @@ export interface ExecutionResult {
   readonly start: number;
 }
 
-/** Another has the lock. It is the `cause` of an {@link ExecutionError}. */
+/** Someone else holds the lock. This error appears as the `cause` of an {@link ExecutionError}. */
 export class ResourceLockedError extends Error {
   override name = "ResourceLockedError";
 }
 
-/** A lock was not acquired within the wait, or was not held at its extension or release. */
+/**
+ * A lock wasn't acquired within the wait, had ended before you extended or released it, or couldn't
+ * be released.
+ */
 export class ExecutionError extends Error {
   override name = "ExecutionError";
 
@@ -32,7 +35,10 @@ export class ExecutionError extends Error {
   }
 }
 
-/** Returns the one attempt of a call, which succeeded unless it has an error. */
+/**
+ * Builds redlock's `attempts` list with a single attempt, which counts as failed if `error` is
+ * given.
+ */
 export function attemptsOf(broker: Broker, error?: Error): readonly Promise<ExecutionStats>[] {
   const votesFor = new Set(error === undefined ? [broker] : []);
   const votesAgainst = new Map(error === undefined ? [] : [[broker, error]]);

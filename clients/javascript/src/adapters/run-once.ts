@@ -10,29 +10,43 @@ import { checkFinished, checkHeld, LEASE_SECONDS_DEFAULT, Runs } from "./runs.js
 
 export { lockKey };
 
-/** The marker's long hold lasts for one lease more. */
+/**
+ * The largest `holdMin`. It leaves room for the extra lease that is added to the minimum hold's
+ * `holdMax`.
+ */
 const HOLD_MIN_SECONDS_MAX = HOLD_SECONDS_MAX - LEASE_SECONDS_MAX;
 
 export interface RunOnceOptions {
-  /** Seconds from the beginning of a run in which no other begins: more than the hosts' clocks differ, less than the period. */
+  /**
+   * For this many seconds after a run begins, no host starts the job again. Make it longer than the
+   * difference between the hosts' clocks, and shorter than the job's period.
+   */
   readonly holdMin: number;
-  /** Whole seconds, 1 to 250: the longest run without `holdMax`. A dead process's lock lasts an eighth longer. Default: 30. */
+  /**
+   * The lease in whole seconds, from 1 to 250. Without `holdMax`, a run must finish within it. If
+   * the process dies, its lock is freed within the lease plus an eighth. Default: 30.
+   */
   readonly lease?: number | undefined;
-  /** Makes the lock a long hold. The longest run in whole seconds, from the lease to 30 days. */
+  /**
+   * Makes the lock a long hold, so that a run may take up to this many whole seconds, from `lease`
+   * up to 30 days. The server must allow long holds.
+   */
   readonly holdMax?: number | undefined;
-  /** Stands before the name in its key. Default: none. */
+  /** Text to prepend to the job's name to form its key. Default: none. */
   readonly prefix?: string | undefined;
-  /** Gets lost holds and failed releases. Default: `console`. */
+  /** Logs lost locks and failed releases. Default: `console`. */
   readonly logger?: { error(message: string): void } | undefined;
 }
 
 /**
- * Returns a function for a scheduler. It gives `job` its ticket and its own arguments, and resolves with the job's result. If the
- * job runs somewhere, or began less than `holdMin` ago, it resolves with `undefined` instead.
+ * Wraps a scheduled job so that one host runs it while the others skip it. The wrapper calls `job`
+ * with the ticket followed by the wrapper's arguments, and resolves with the job's result. If the
+ * job is running on any host, or began less than `holdMin` seconds ago, the wrapper resolves with
+ * `undefined` instead.
  *
- * The function fails with what `job` throws, with `LeaseEndedError` if the lock ended before the job, with `InvalidInputError` if
- * the job returns a generator or an Observable, and with a `TicketingError` for any other reason not to run, such as
- * `HoldRefusedError`.
+ * The wrapper rejects with whatever `job` throws, with `LeaseEndedError` if the lock ended before
+ * the job finished, and with `InvalidInputError` if the job returns a generator or an Observable.
+ * If locking fails, it rejects with that `TicketingError` without running the job.
  *
  * @throws InvalidInputError if the name or an option is invalid.
  */
@@ -51,7 +65,7 @@ export function runOnce<Arguments extends unknown[], T>(
   if (typeof job !== "function") throw new InvalidInputError("the job is a function, which gets the ticket");
   const key = lockKey(prefix, name);
   const runs = new Runs(broker, { lease, holdMax }, logger);
-  // A run that has lost its lock may still go on in this process.
+  // A run that has lost its lock may still be working in this process.
   let isRunning = false;
   return async function (this: unknown, ...rest) {
     if (isRunning) return undefined;

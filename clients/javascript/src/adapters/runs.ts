@@ -10,7 +10,10 @@ import { isTimeout, watched, type Held, type Logger } from "./held.js";
 import { MARKER_SUFFIX } from "./key.js";
 
 export const LEASE_SECONDS_DEFAULT = 30;
-/** How much of the minimum hold an acquire may wait for its turn. A run that began after all of it would be a second run. */
+/**
+ * The fraction of the minimum hold for which an acquire may wait for room under `pendingCountMax`.
+ * If it waited out another host's minimum hold, the job would run twice.
+ */
 const TURN_MINIMUM_FRACTION = 0.25;
 
 interface Times {
@@ -31,7 +34,10 @@ export class Runs {
     this.#logger = logger;
   }
 
-  /** Returns the lock of a run, unless the run goes on somewhere or began less than `minimumMs` ago. */
+  /**
+   * Locks a run. Returns `undefined` if the job is running on any host, or began less than
+   * `minimumMs` ago.
+   */
   async begin(key: string, minimumMs: number): Promise<Held | undefined> {
     const ticket = await this.#try(key, this.#times, minimumMs);
     if (ticket === undefined) return undefined;
@@ -47,11 +53,15 @@ export class Runs {
     }
   }
 
-  /** Holds a second key for the minimum hold. If the process ends before, the marker ends with its lease. */
+  /**
+   * Locks a second key, the marker, for the minimum hold of `ms`. Returns false if the marker is
+   * already held. If the process exits early, the marker expires with its lease.
+   */
   async #mark(key: string, ms: number): Promise<boolean> {
     const seconds = Math.ceil(ms / 1000);
     const isLong = seconds > LEASE_SECONDS_MAX;
-    // The bound lies beyond the release, so only a loss is logged.
+    // `holdMax` extends past the planned release, so that the marker's normal end isn't logged as a
+    // lost lock.
     const times = isLong ? { lease: LEASE_SECONDS_MAX, holdMax: seconds + LEASE_SECONDS_MAX } : { lease: seconds };
     const marker = await this.#try(key + MARKER_SUFFIX, times, ms);
     if (marker === undefined) return false;
