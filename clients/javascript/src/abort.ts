@@ -14,6 +14,7 @@ export function onAbort(signal: AbortSignal, watcher: () => void): () => void {
     watchers = new Watchers(signal);
     watched.set(signal, watchers);
   }
+
   return watchers.add(watcher);
 }
 

@@ -20,8 +20,10 @@ const PROGRAM = unlessDenied(programName);
  */
 export function chosenClientName(option: string | undefined): string | undefined {
   if (option !== undefined) return checkedName(option, "clientName");
+
   const variable = unlessDenied(() => process.env[VARIABLE]);
   if (variable !== undefined) return checkedName(variable, VARIABLE);
+
   return defaultClientName(unlessDenied(hostname), process.pid, PROGRAM);
 }
 
@@ -39,6 +41,7 @@ function checkedName(value: unknown, source: string): string | undefined {
         'give such a name, or "off" to send no name',
     );
   }
+
   return name.toLowerCase() === "off" ? undefined : name;
 }
 
@@ -49,6 +52,7 @@ function programName(): string {
   // script's path absolute.
   const isScript = isAbsolute(path) && !process.execArgv.some((flag) => EVAL_FLAG.test(flag));
   const name = basename(isScript ? path : process.execPath);
+
   // Only trust `pm_exec_path` inside pm2's wrapper, because child processes inherit the variable.
   return PM2_WRAPPER.test(name) ? basename(process.env.pm_exec_path ?? name) : name;
 }

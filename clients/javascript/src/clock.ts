@@ -74,9 +74,11 @@ export class Alarm {
    */
   setLimit(ms: number): void {
     if (ms <= TIMER_DEFER_MS) return this.set(ms);
+
     this.clear();
     this.#due = now() + ms;
     Alarm.#deferred.add(this);
+
     if (Alarm.#isDeferring) return;
     Alarm.#isDeferring = true;
     startTimer(() => Alarm.#startDeferred(), TIMER_DEFER_MS, false);
@@ -119,6 +121,7 @@ export function pause(ms: number, end: Once): Promise<void> {
       resolve();
     };
     const alarm = new Alarm(done);
+
     if (end.happened) return done();
     end.watch(done);
     alarm.set(ms);

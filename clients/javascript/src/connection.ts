@@ -62,6 +62,7 @@ export class Connection {
   get trouble(): string {
     const before = this.#lastFailure === undefined ? "" : ` (before: ${this.#lastFailure})`;
     if (this.#lookingUp) return `the name ${this.#config.endpoint.host} is still being looked up${before}`;
+
     const state = this.#awaitsFirstByte ? `no hello yet: ${NO_HELLO_HINT}` : "no answer yet";
     if (this.#lastFailure === undefined) return `${state}; ${STILL_CONNECTING_HINT}`;
     // A server at its connection limit did send a hello last time, so the hint about a missing
@@ -91,6 +92,7 @@ export class Connection {
     for (;;) {
       const usableMs = await this.#runSession();
       if (this.#closing.happened) return;
+
       if (usableMs >= LONG_SESSION_MS) backOff = BACKOFF_MS_MIN;
       await this.#pause(backOff);
       if (this.#closing.happened) return;
@@ -119,12 +121,14 @@ export class Connection {
     } catch (error) {
       if (error instanceof ProofRefused) this.#config.onVerdict(true);
       this.#socket?.destroy();
+
       const { session } = this;
       this.session = undefined;
       this.#lastFailure = this.#closing.happened ? "the broker was closed" : describe(error);
       this.#config.onDisconnected(this, this.#lastFailure);
       session?.end();
     }
+
     return now() - usableSince;
   }
 
@@ -132,6 +136,7 @@ export class Connection {
     const { host, port } = this.#config.endpoint;
     this.#lookingUp = true;
     const addresses = await lookUp(host, this.#closing).finally(() => (this.#lookingUp = false));
+
     const socket = await connectToAny(addresses, port, this.#closing);
     this.#setSocket(socket);
     return socket;
@@ -154,6 +159,7 @@ export class Connection {
       this.#socket?.destroy(this.#awaitsFirstByte ? new ProtocolError(`${late}: ${NO_HELLO_HINT}`) : new Error(late));
     });
     limit.set(HANDSHAKE_MS);
+
     try {
       let socket = plain;
       if (this.#config.tls !== undefined) {
@@ -164,10 +170,12 @@ export class Connection {
         });
         socket = secured;
       }
+
       const hello = await readExactly(socket, HELLO_SIZE);
       const proof = proofFor(hello, this.#config.expected, this.#config.token);
       this.#claimSlot(hello);
       socket.write(proof);
+
       const verdict = await readExactly(socket, 1).catch((error: unknown) => {
         throw isLate ? error : new ProtocolError(NO_VERDICT);
       });
@@ -188,11 +196,13 @@ export class Connection {
     if (!socket.destroyed) {
       // Another connection may have got the slot during the handshake.
       this.#claimSlot(hello);
+
       const closed = new Promise((resolve) => socket.once("close", resolve));
       this.session = new Session(socket, hello.toString("hex", NONCE_OFFSET), this.address, this.#config.owner);
       this.#config.onConnected();
       await closed;
     }
+
     throw socket.errored ?? new Error("the connection was closed");
   }
 }

@@ -27,10 +27,12 @@ export class DevProcess {
   constructor(program: string, flags: readonly string[]) {
     const child = spawn(program, ["dev", "--stop-with-input", ...flags], { windowsHide: true });
     this.#child = child;
+
     child.stdin.on("error", () => undefined);
     child.stderr.setEncoding("utf8").on("data", (text: string) => {
       this.#errors = (this.#errors + text).slice(-OUTPUT_CHARACTER_COUNT_MAX);
     });
+
     child.on("error", (error) => (this.#startError ??= error));
     child.on("exit", () => {
       const close = (): void => [child.stdout, child.stderr].forEach((pipe) => pipe.destroy());
@@ -50,14 +52,17 @@ export class DevProcess {
       cancelLimit = startTimer(() => resolve({ reason: `was not ready after ${startMsMax / 1000} s` }), startMsMax, true);
     });
     const early = this.#ended.then(() => ({ reason: `ended (${child.signalCode ?? `status ${String(child.exitCode)}`})` }));
+
     const first = await Promise.race([this.#firstLine(), late, early]);
     cancelLimit?.();
+
     if (typeof first === "string" && first.startsWith(URL_PREFIX)) {
       // A forgotten server must not keep the test process alive. The server stops when that process
       // exits, because its standard input closes.
       for (const handle of [child, child.stdin, child.stdout, child.stderr]) (handle as { unref?(): unknown }).unref?.();
       return first.slice(URL_PREFIX.length).trim();
     }
+
     await this.stop();
     const cause = this.#startError;
     if (cause !== undefined) throw new Error(`${child.spawnfile} cannot be started (${cause.message}); ${remedy}`, { cause });
@@ -75,8 +80,10 @@ export class DevProcess {
     const child = this.#child;
     child.ref();
     child.stdin.destroy();
+
     // On Windows, every signal kills at once, and the server could not remove its files.
     if (process.platform !== "win32" && child.pid !== undefined) child.kill("SIGTERM");
+
     const cancelLimit = startTimer(() => child.kill("SIGKILL"), stopMsMax, true);
     await this.#ended;
     cancelLimit();

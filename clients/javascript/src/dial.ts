@@ -19,9 +19,11 @@ const lookups = new Map<string, Set<(found: Found) => void>>();
 /** Returns the addresses of a host in the resolver's order. Rejects as soon as `cancel` happens. */
 export function lookUp(host: string, cancel: Once): Promise<readonly string[]> {
   if (net.isIP(host) !== 0) return Promise.resolve([host]);
+
   return new Promise((resolve, reject) => {
     const underWay = lookups.get(host);
     const waiters = underWay ?? new Set();
+
     const end = (found: Found): void => {
       limit.clear();
       cancel.unwatch(onCancel);
@@ -31,6 +33,7 @@ export function lookUp(host: string, cancel: Once): Promise<readonly string[]> {
     };
     const onCancel = (): void => end(new Error("cancelled"));
     const limit = new Alarm(() => end(new Error(`no answer to the lookup of the name ${host} within ${LOOKUP_MS / 1000} s`)));
+
     limit.set(LOOKUP_MS);
     cancel.watch(onCancel);
     waiters.add(end);
@@ -44,6 +47,7 @@ function startLookup(host: string, waiters: Set<(found: Found) => void>): void {
     for (const waiter of waiters) waiter(found);
   };
   const fail = (cause: unknown): void => end(new Error(`the lookup of the name ${host} failed: ${String(cause)}`, { cause }));
+
   lookups.set(host, waiters);
   // The same hints as in `net.connect`.
   const hints = process.platform === "win32" ? 0 : dns.ADDRCONFIG;
@@ -67,6 +71,7 @@ export function connectToAny(addresses: readonly string[], port: number, cancel:
     const untried = [...addresses];
     const connecting = new Set<net.Socket>();
     const reasons: string[] = [];
+
     const end = (winner?: net.Socket): void => {
       stagger.clear();
       cancel.unwatch(end);
@@ -75,12 +80,15 @@ export function connectToAny(addresses: readonly string[], port: number, cancel:
       if (winner === undefined) reject(new Error(reasons.join(", ")));
       else resolve(winner);
     };
+
     const tryNext = (): void => {
       const host = untried.shift();
       if (host === undefined) return connecting.size === 0 ? end() : undefined;
+
       const socket = net.connect({ host, port, noDelay: true, keepAlive: true, keepAliveInitialDelay: KEEPALIVE_MS });
       // "close" follows every error.
       socket.on("error", () => undefined);
+
       connecting.add(socket);
       stagger.set(NEXT_ADDRESS_MS);
       waitFor(socket, "connect", CONNECT_MS).then(
@@ -92,6 +100,7 @@ export function connectToAny(addresses: readonly string[], port: number, cancel:
         },
       );
     };
+
     const stagger = new Alarm(tryNext);
     if (cancel.happened) return end();
     cancel.watch(end);

@@ -41,6 +41,7 @@ export class DroppedTickets {
 /** Tells the program that it may still be working under a lock that is being released. */
 export function warnIfHeld({ lock, remainingMs }: Lease): void {
   if (remainingMs === 0) return;
+
   const keys = quotedKeys(lock.keys).join(", ");
   const remedy = "keep the ticket while the work runs and then call release(), or use withLock()";
   process.emitWarning(`the ticket for ${keys} was garbage-collected, so its lock is released; ${remedy}`, {

@@ -26,20 +26,24 @@ export class ProofRefused extends Error {}
 /** Checks the hello and returns the proof. */
 export function proofFor(hello: Buffer, expected: Expected, token: Buffer): Buffer {
   const [mode, fingerprint] = expected.mode === "single" ? [0, SINGLE_FINGERPRINT] : [1, expected.fingerprint];
+
   if (hello.length !== HELLO_SIZE || !hello.subarray(0, 8).equals(MAGIC)) {
     const remedy = "check the address, and that both sides use TLS or neither";
     throw new ProtocolError(`handshake: not a Ticketing server (wrong magic); ${remedy}`);
   }
+
   const version = hello.readUInt16BE(8);
   if (version !== VERSION) {
     const versions = `${version}, expected ${VERSION}`;
     throw new ProtocolError(`handshake: server speaks another wire version (${versions}); ${VERSION_REMEDY}`);
   }
+
   if (hello[10] !== mode) throw new ProtocolError(`handshake: the server runs in the other mode; ${MODE_REMEDY}`);
   const slot = hello[SLOT_OFFSET]!;
   if (expected.mode === "single" ? slot !== SINGLE_SLOT : slot >= expected.voterCount) {
     throw new ProtocolError(`handshake: the server's slot ${slot} is outside the cluster; ${MODE_REMEDY}`);
   }
+
   const head = Buffer.from([0, VERSION, mode]);
   return createHmac("sha256", token)
     .update(Buffer.concat([PROOF_DOMAIN, head, fingerprint, Buffer.from([slot]), hello.subarray(NONCE_OFFSET)]))

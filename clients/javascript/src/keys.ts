@@ -23,6 +23,7 @@ export function checkedKey(key: Key): Buffer {
     const rule = `a key is 1 to ${KEY_SIZE_BYTES_MAX} bytes of UTF-8 without space, LF and CR`;
     throw new InvalidInputError(`key ${start} (${bytes.length} bytes): ${rule}; keyForName turns a name into a valid key`);
   }
+
   return bytes;
 }
 
@@ -32,11 +33,13 @@ export function checkedKeySet(keys: Iterable<Key>): Buffer[] {
   if (typeof keys === "string" || types.isUint8Array(keys) || typeof keys?.[Symbol.iterator] !== "function") {
     throw new InvalidInputError('acquireSet takes an array of keys, such as ["a", "b"]; use acquire for one key');
   }
+
   const sorted = Array.from(keys, checkedKey).sort((left, right) => Buffer.compare(left, right));
   const unique = sorted.filter((key, index) => index === 0 || !key.equals(sorted[index - 1]!));
   if (unique.length < 1 || unique.length > SET_KEY_COUNT_MAX) {
     throw new InvalidInputError(`a key set of ${unique.length}: give 1 to ${SET_KEY_COUNT_MAX} distinct keys`);
   }
+
   return unique;
 }
 
@@ -67,6 +70,7 @@ function keyBytes(key: Key): Buffer {
     }
     return Buffer.from(key, "utf8");
   }
+
   if (!types.isUint8Array(key)) {
     throw new InvalidInputError("a key is a string or a Uint8Array; use acquireSet for several keys");
   }
@@ -75,5 +79,6 @@ function keyBytes(key: Key): Buffer {
   } catch (cause) {
     throw new InvalidInputError("a key is valid UTF-8; this one is not", { cause });
   }
+
   return Buffer.from(key);
 }

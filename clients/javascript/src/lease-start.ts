@@ -79,11 +79,13 @@ export class LeaseStart {
       this.#checking = false;
       return;
     }
+
     const left = this.timeBefore(acquire).monotonic + PROBE_MS - now();
     if (left <= 0) {
       if (this.#asking) this.#checkSilence();
       else this.#ask();
     }
+
     this.#nextCheck.set(left > 0 ? left : PROBE_MS);
   }
 
@@ -104,6 +106,7 @@ export class LeaseStart {
     this.#asking = true;
     this.#askedAt = now();
     this.#checkCount = 0;
+
     const probe = probeRequest((outcome) => {
       this.#asking = false;
       // Stop probing an older server, which doesn't support probes. Keep probing a follower, which

@@ -47,6 +47,7 @@ export class PendingCalls {
       const message = `${this.#countMax} calls are pending on this broker, and this one did not get its turn; raise pendingCountMax`;
       this.#endWait(onTurn, new ClientCapacityError(message));
     });
+
     this.#waiting.set(onTurn, alarm);
     alarm.setLimit(ms);
   }

@@ -101,10 +101,12 @@ function newFrame(kind: RequestKind, fixedSize: number, requestId: bigint, keys:
   const single = keys.length === 1;
   let size = HEAD_SIZE + fixedSize + (single ? 0 : 1);
   for (const key of keys) size += key.length + (single ? 0 : 1);
+
   const frame = Buffer.allocUnsafe(size);
   frame[0] = kind.charCodeAt(0);
   frame.writeUInt16BE(size - HEAD_SIZE, 1);
   frame.writeBigUInt64BE(requestId, HEAD_SIZE);
+
   let offset = HEAD_SIZE + fixedSize;
   if (!single) frame[offset++] = keys.length;
   for (const key of keys) {
@@ -112,6 +114,7 @@ function newFrame(kind: RequestKind, fixedSize: number, requestId: bigint, keys:
     frame.set(key, offset);
     offset += key.length;
   }
+
   return frame;
 }
 
@@ -132,17 +135,20 @@ export class ReplyDecoder {
       offset += size;
       take(reply);
     }
+
     this.#tail = offset === bytes.length ? Buffer.alloc(0) : Buffer.from(bytes.subarray(offset));
   }
 
   /** Returns the size of the frame at `offset`, or `undefined` if its header is incomplete. */
   #frameSize(bytes: Buffer, offset: number): number | undefined {
     if (offset >= bytes.length) return undefined;
+
     const opcode = bytes[offset]!;
     const op = String.fromCharCode(opcode);
     const bodySize = opcode <= SEVEN_BIT && Object.hasOwn(BODY_SIZES, op) ? BODY_SIZES[op] : undefined;
     if (bodySize === undefined) throw invalidReply(`unknown reply opcode ${opcode}`);
     if (op === "L" && this.voterCount === 0) throw invalidReply("leader announcement outside cluster mode");
+
     if (bytes.length - offset < HEAD_SIZE) return undefined;
     if (bytes.readUInt16BE(offset + 1) !== bodySize) throw invalidReply("reply body length does not match the opcode");
     return HEAD_SIZE + bodySize;
@@ -152,8 +158,10 @@ export class ReplyDecoder {
     const op = String.fromCharCode(bytes[offset]!) as Reply["op"];
     const body = offset + HEAD_SIZE;
     if (op === "L") return { op, leader: this.#slot(bytes[body]!) };
+
     const requestId = bytes.readBigUInt64BE(body);
     if (requestId === 0n) throw invalidReply("request id of a reply is 0");
+
     switch (op) {
       case "A":
       case "S": {

@@ -84,6 +84,7 @@ export function acquireRequest(
     request.overdueAt = request.sentAt.monotonic + wait * 1000 + ANSWER_GRACE_MS;
     return encodeAcquire(request.id, wait, leaseSeconds, keys);
   };
+
   return new Request(keys.length === 1 ? "A" : "S", encode, listener, undefined, position);
 }
 

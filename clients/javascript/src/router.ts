@@ -54,6 +54,7 @@ export class Router implements SessionOwner {
     this.voterCount = voterCount;
     this.clientName = config.clientName;
     this.#tokenHasColon = config.token.includes(":");
+
     const expected: Expected = fingerprint === undefined ? { mode: "single" } : { mode: "cluster", voterCount, fingerprint };
     const targets = voterCount === 0 ? Array.from({ length: SINGLE_CONNECTION_COUNT }, () => endpoints[0]!) : endpoints;
     for (const endpoint of targets) this.#connections.push(this.#open(config, endpoint, expected));
@@ -64,17 +65,20 @@ export class Router implements SessionOwner {
     const connections = this.#connections;
     const leader = this.#slots.owner(this.#leaderSlot);
     if (leader?.session !== undefined) this.#current = connections.indexOf(leader);
+
     let fallback: Session | undefined;
     for (let step = 0, start = this.#current; step < connections.length; step++) {
       const position = (start + step) % connections.length;
       const { session } = connections[position]!;
       if (session === undefined) continue;
+
       const isAvoided = avoided.has(session);
       if (isAvoided && fallback !== undefined) continue;
       this.#current = position;
       if (!isAvoided) return session;
       fallback = session;
     }
+
     return fallback;
   }
 

@@ -25,11 +25,13 @@ export class Slots {
   claim(connection: Connection, slot: number): void {
     this.#greeted.add(connection);
     for (const [former, owner] of this.#owners) if (owner === connection) this.#owners.delete(former);
+
     const other = this.#owners.get(slot);
     if (other?.session !== undefined) {
       const both = `${other.address} and ${connection.address} both answer as slot ${slot}`;
       throw new ProtocolError(`handshake: ${both}; give the address of each node once`);
     }
+
     this.#owners.set(slot, connection);
   }
 
@@ -49,6 +51,7 @@ export class Slots {
     const atPosition = this.#connections[slot]!;
     const known = this.#owners.get(slot) ?? (this.#greeted.has(atPosition) ? undefined : atPosition);
     if (known?.session !== undefined) return undefined;
+
     const candidates = known === undefined ? this.#connections.filter(({ session }) => session === undefined) : [known];
     const addresses = candidates.map(({ address }) => address).join(" or ");
     return `the leader (slot ${slot}) at ${addresses} cannot be reached: ${candidates.map(({ trouble }) => trouble).join("; ")}`;

@@ -15,6 +15,7 @@ export function waitFor(socket: Socket, event: string, ms: number): Promise<void
     };
     const onEvent = (): void => settle(resolve);
     const onClose = (): void => settle(() => reject(socket.errored ?? new Error("closed")));
+
     socket.once(event, onEvent);
     socket.once("close", onClose);
     if (socket.destroyed) onClose();
@@ -31,12 +32,14 @@ export function readExactly(socket: Socket, size: number): Promise<Buffer> {
       action();
     };
     const fail = (): void => settle(() => reject(socket.errored ?? new Error("closed during the handshake")));
+
     const attempt = (): void => {
       const bytes = socket.read(size) as Buffer | null;
       if (bytes === null) return;
       if (bytes.length === size) settle(() => resolve(bytes));
       else fail();
     };
+
     socket.on("readable", attempt);
     socket.once("end", fail);
     socket.once("close", fail);

@@ -32,8 +32,10 @@ export function targetOfEnvironment(environment: Environment): Target {
   const text = variable(environment, URL_VARIABLE);
   const url = text === undefined ? undefined : parseUrl(text, URL_VARIABLE);
   const given = readVariables(environment);
+
   const name = url === undefined ? undefined : contradiction(url, given);
   if (name !== undefined) throw new InvalidInputError(`${VARIABLES[name]} contradicts ${URL_VARIABLE}; remove one of them`);
+
   const target: Target = {
     addresses: url?.addresses ?? given.addresses ?? [`127.0.0.1:${PORT_DEFAULT}`],
     tls: url?.tls ?? given.tls ?? (given.ca === undefined ? "off" : "system"),
@@ -43,6 +45,7 @@ export function targetOfEnvironment(environment: Environment): Target {
     ca: url?.ca ?? given.ca,
     serverName: url?.serverName ?? given.serverName,
   };
+
   if (target.tls === "off" && target.serverName !== undefined) {
     throw invalidInput(VARIABLES.serverName, `it needs TLS; set ${VARIABLES.tls} or ${VARIABLES.ca}, or remove it`);
   }
@@ -55,6 +58,7 @@ export function brokerOptions(target: Target, options: UrlOptions): BrokerOption
   const { addresses, fingerprint, ca: caFile, serverName } = target;
   const token = target.tokenFile === undefined ? target.token : readToken(target.tokenFile);
   const tls = target.tls !== "off" && { caFile, serverName, insecure: target.tls === "insecure" };
+
   const { pendingCountMax, listener, clientName } = options;
   return { addresses, fingerprint, token, tls, pendingCountMax, listener, clientName };
 }
@@ -71,6 +75,7 @@ function complete(target: Target, source: string): Target {
   if (!isCluster && target.fingerprint !== undefined) {
     throw invalidInput(source, "a single server has no fingerprint; remove it, or give the hosts of all nodes");
   }
+
   const hosts = target.addresses.map((address) => address.replace(/^\[|\]?:\d+$/g, ""));
   if ((target.token ?? target.tokenFile) === undefined && !hosts.every(isLoopback)) {
     throw invalidInput(
@@ -78,16 +83,19 @@ function complete(target: Target, source: string): Target {
       "a host without a token; give the server's client token: only loopback addresses work without one",
     );
   }
+
   return target;
 }
 
 function readVariables(environment: Environment): Variables {
   const setting = (name: string): string | undefined => variable(environment, name, cleaned);
+
   const hosts = setting(VARIABLES.addresses);
   const tls = setting(VARIABLES.tls)?.toLowerCase();
   if (tls !== undefined && tls !== "off" && tls !== "system" && tls !== "insecure") {
     throw invalidInput(VARIABLES.tls, "it must be off, system or insecure");
   }
+
   const given: Variables = {
     addresses: hosts === undefined ? undefined : parseHosts(hosts, VARIABLES.addresses),
     tls,
@@ -97,23 +105,27 @@ function readVariables(environment: Environment): Variables {
     ca: variable(environment, VARIABLES.ca),
     serverName: setting(VARIABLES.serverName),
   };
+
   const refuseBoth = (one: keyof Target, other: keyof Target): void => {
     if (given[one] === undefined || given[other] === undefined) return;
     throw new InvalidInputError(`${VARIABLES[one]} and ${VARIABLES[other]} are both set; remove one of them`);
   };
   refuseBoth("token", "tokenFile");
   refuseBoth("tls", "ca");
+
   return given;
 }
 
 function variable(environment: Environment, name: string, clean = (text: string): string => text): string | undefined {
   const text = environment[name];
   checkSize(text ?? "", name);
+
   const value = text === undefined ? undefined : clean(text);
   if (value === "") throw invalidInput(name, "it is empty; give its value, or remove the variable");
   if (name !== URL_VARIABLE && name !== VARIABLES.token && value?.includes("://") === true) {
     throw invalidInput(name, `it is a URL; set ${URL_VARIABLE} instead`);
   }
+
   return value;
 }
 
@@ -122,6 +134,7 @@ function contradiction(url: Target, given: Variables): keyof Target | undefined 
   const differs = (name: keyof Target): boolean => url[name] !== undefined && url[name] !== given[name];
   const sorted = (addresses: readonly string[] = []): string => [...addresses].sort().join();
   const bare = (token = ""): string => token.replace(/\r\n$|[\r\n]$/, "");
+
   const conflicts: Record<keyof Target, boolean> = {
     addresses: sorted(url.addresses) !== sorted(given.addresses),
     fingerprint: differs("fingerprint"),
@@ -131,5 +144,6 @@ function contradiction(url: Target, given: Variables): keyof Target | undefined 
     ca: url.tls === "off" || differs("ca"),
     serverName: url.tls === "off" || differs("serverName"),
   };
+
   return (Object.keys(conflicts) as (keyof Target)[]).find((name) => given[name] !== undefined && conflicts[name]);
 }

@@ -52,6 +52,7 @@ export async function startServer(options: TestServerOptions = {}): Promise<Test
   const { program, remedy } = options.program === undefined ? await findProgram() : { program: options.program, remedy: REMEDY };
   const dev = new DevProcess(program, flags);
   const url = await dev.ready(remedy);
+
   const brokers: Broker[] = [];
   let isStopped = false;
   const stop = async (): Promise<void> => {
@@ -59,6 +60,7 @@ export async function startServer(options: TestServerOptions = {}): Promise<Test
     await Promise.all(brokers.map((broker) => broker.close()));
     await dev.stop();
   };
+
   const server: Omit<TestServer, typeof Symbol.asyncDispose> = {
     url: () => url,
     broker(brokerOptions) {
@@ -69,6 +71,7 @@ export async function startServer(options: TestServerOptions = {}): Promise<Test
     },
     stop,
   };
+
   // Node.js has the symbol from 18.18.
   return (typeof Symbol.asyncDispose === "symbol" ? { ...server, [Symbol.asyncDispose]: stop } : server) as TestServer;
 }
@@ -76,11 +79,13 @@ export async function startServer(options: TestServerOptions = {}): Promise<Test
 function checkedFlags(options: TestServerOptions): string[] {
   checkObject(options, { nodes: true, tls: true, longHolds: true, program: true }, "give options, such as { nodes: 3 }");
   const { nodes = 1, tls = false, longHolds = false, program = SERVER } = options;
+
   if (![1, 3, 5].includes(nodes)) throw new InvalidInputError("nodes is 1 for a single server, or 3 or 5 for a cluster");
   if (typeof tls !== "boolean" || typeof longHolds !== "boolean") {
     throw new InvalidInputError("tls and longHolds are true or false");
   }
   if (typeof program !== "string" || program === "") throw new InvalidInputError(`program is the path of ${SERVER}`);
+
   return [...(nodes > 1 ? ["--nodes", String(nodes)] : []), ...(tls ? ["--tls"] : []), ...(longHolds ? ["--long-holds"] : [])];
 }
 
@@ -98,6 +103,7 @@ async function findProgram(): Promise<{ program: string; remedy: string }> {
     (): unknown => createRequire(resolve("package.json"))(SERVER),
     async () => ((await import(SERVER)) as { default: unknown }).default,
   ];
+
   for (const load of loaders) {
     const found = (await Promise.resolve()
       .then(load)
@@ -109,5 +115,6 @@ async function findProgram(): Promise<{ program: string; remedy: string }> {
       remedy = `${REMEDY}. The package says: ${String(error)}`;
     }
   }
+
   return { program: SERVER, remedy };
 }

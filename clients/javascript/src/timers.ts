@@ -39,6 +39,7 @@ const unfakeable: Timers = {
       socket.removeAllListeners("timeout").destroy();
       port?.close();
     };
+
     port?.ref();
     socket.setTimeout(ms, () => {
       cancel();

@@ -54,13 +54,16 @@ function parseCleanedUrl(url: string, source: string): Target {
   if (/[ \p{Control}]/u.test(url)) {
     throw invalidInput(source, "it has a space or a control character; remove it, or write it as %20 and so on");
   }
+
   const [location, query = ""] = cut(url.slice(scheme[0].length), "?");
   const [authority, path = ""] = cut(location, "/");
   if (path !== "") throw invalidInput(source, "it has a path; remove it, or write a / in the token as %2F");
+
   const at = authority.lastIndexOf("@");
   if (at === 0) throw invalidInput(source, "the token before the @ is empty; give it, or remove the @");
   const token = at < 0 ? undefined : decoded(authority.slice(0, at), source, "the token");
   const addresses = parseHosts(authority.slice(at + 1), source);
+
   const parameters = parseQuery(query, source);
   const tls = scheme[1] === "" ? "off" : "system";
   const [tokenFile, ca] = ["token_file", "ca"].map((name) => parameters.get(name));
@@ -68,6 +71,7 @@ function parseCleanedUrl(url: string, source: string): Target {
     const value = parameters.get(name);
     return value === undefined ? undefined : cleaned(value);
   });
+
   if (serverName !== undefined && (serverName === "" || hasBlank(serverName))) {
     throw invalidInput(source, "server_name is empty or has a blank; give a name that the server's certificate has");
   }
@@ -75,6 +79,7 @@ function parseCleanedUrl(url: string, source: string): Target {
     throw invalidInput(source, "ca and server_name need TLS; begin the URL with ticketings://");
   }
   if (token !== undefined && tokenFile !== undefined) throw invalidInput(source, "it has a token and token_file; give only one");
+
   return { addresses, tls, fingerprint: parseFingerprint(fingerprint, source), token, tokenFile, ca, serverName };
 }
 
@@ -99,6 +104,7 @@ export function invalidInput(source: string, text: string): InvalidInputError {
 function parseHost(text: string, source: string): string {
   const bracketed = /^(\[([0-9a-f:.]+)\])(?::(.*))?$/is.exec(text);
   const [host, port = String(PORT_DEFAULT)] = bracketed === null ? cut(text, ":") : [bracketed[1]!, bracketed[3]];
+
   if (bracketed === null ? /[[\]]/.test(text) || port.includes(":") : isIP(bracketed[2]!) !== 6) {
     throw invalidInput(source, `a host is invalid; put an IPv6 address in brackets, and nothing else: [::1]:${PORT_DEFAULT}`);
   }
@@ -108,6 +114,7 @@ function parseHost(text: string, source: string): string {
   if (!/^\d+$/.test(port) || Number(port) < 1 || Number(port) > PORT_MAX) {
     throw invalidInput(source, `a port is invalid; give a number from 1 to ${PORT_MAX}`);
   }
+
   return `${host}:${Number(port)}`;
 }
 
@@ -120,6 +127,7 @@ function parseQuery(query: string, source: string): Map<string, string> {
     }
     if (parameters.has(name)) throw invalidInput(source, `${name} stands twice; give it once`);
     if (value === "") throw invalidInput(source, `${name} is empty; give its value, or remove it`);
+
     parameters.set(name, decoded(value, source, name));
   }
   return parameters;
@@ -128,6 +136,7 @@ function parseQuery(query: string, source: string): Map<string, string> {
 function decoded(text: string, source: string, part: string): string {
   if (/%(?![0-9a-f]{2})/i.test(text))
     throw invalidInput(source, `${part} has a % without two hexadecimal digits; write a % as %25`);
+
   const invalid = (): Error => invalidInput(source, `${part} is not UTF-8 without a zero; correct its escapes`);
   if (/%00|\p{Surrogate}/u.test(text)) throw invalid();
   try {

@@ -32,10 +32,12 @@ export class WaitWarning {
 
   emit(cause: Error): void {
     warnedAt.set(this.#broker, now());
+
     const seconds = Math.floor((now() - this.#since) / 1000);
     const state = `still waiting for ${quoted(this.#key)}, but no server has taken the request for ${seconds} s`;
     // The messages of OpenSSL have line breaks.
     const line = `${state}: ${escaped(cause.message.replaceAll("\n", ""))}`;
+
     // Node.js calls the program's handlers in a later tick, so they cannot interrupt the caller.
     NO_CALL.runInAsyncScope(() => process.emitWarning(line, { type: "TicketingWarning", code: "TICKETING_WAIT_NOT_TAKEN" }));
   }

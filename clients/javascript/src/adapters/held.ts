@@ -29,21 +29,26 @@ export function watched(ticket: Ticket, logger: Logger, whyEnded?: () => string 
     const keys = ticket.keys.map((key) => JSON.stringify(key)).join(", ");
     logger.error(`ticketing: ${message}: key ${keys}, token ${String(ticket.token)}`);
   };
+
   const onEnd = (): void => log(whyEnded?.() ?? "the hold is lost or has reached its bound, so another host may run the job");
   const { signal } = ticket;
   if (signal.aborted) onEnd();
   else signal.addEventListener("abort", onEnd);
+
   let hasEnded: boolean | undefined;
   const release = async (): Promise<Ending> => {
     // Reading `ticket.signal` checks the clock, in case a busy event loop has delayed the abort.
     hasEnded ??= ticket.signal.aborted;
     signal.removeEventListener("abort", onEnd);
+
     const outcome = await ticket.release().catch((error: unknown) => error as TicketingError);
     if (hasEnded) return "lost";
     if (outcome === "released" || (outcome === "not-held" && ticket.wasReleaseRepeated)) return "released";
+
     log(`the release has failed (${String(outcome)})`);
     return outcome === "not-held" ? "lost" : outcome;
   };
+
   return { ticket, log, release };
 }
 

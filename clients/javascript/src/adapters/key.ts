@@ -20,6 +20,7 @@ export function lockKey(prefix: string, name: string): string {
   if (key === "" || /\p{Surrogate}/u.test(key)) {
     throw new InvalidInputError(`lock name ${JSON.stringify(prefix + name)}: it must be valid Unicode and not empty`);
   }
+
   if (Buffer.byteLength(key) <= KEY_SIZE_BYTES_MAX) return key;
   const { read } = new TextEncoder().encodeInto(key, new Uint8Array(HEAD_SIZE_BYTES_MAX));
   return `${key.slice(0, read)}#${createHash("sha256").update(key).digest("hex")}`;

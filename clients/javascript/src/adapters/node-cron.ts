@@ -45,6 +45,7 @@ export class TicketingCoordinator implements RunCoordinator {
     const [unknown] = Object.keys(rest);
     if (unknown !== undefined) throw new InvalidInputError(`unknown option "${unknown}": use holdMax, lease, prefix or logger`);
     if (holdMax === undefined) throw new InvalidInputError("holdMax is missing: give the longest time of one run (seconds)");
+
     this.#runs = new Runs(broker, { lease, holdMax }, logger);
     this.#prefix = prefix;
   }
@@ -60,8 +61,10 @@ export class TicketingCoordinator implements RunCoordinator {
     if (!(ttlMs > 0 && ttlMs <= MINIMUM_MS_MAX)) {
       throw new InvalidInputError(`distributedLease ${ttlMs}: it must be above 0 and at most ${MINIMUM_MS_MAX} (milliseconds)`);
     }
+
     // A run that has lost its lock may still be working in this process.
     if (this.#running.has(name)) return false;
+
     const held = await this.#runs.begin(lockKey(this.#prefix, name), ttlMs);
     if (held !== undefined) this.#running.set(name, held);
     return held !== undefined;
@@ -85,6 +88,7 @@ export class TicketingCoordinator implements RunCoordinator {
           "the task has no lock; schedule it with distributed: true and this coordinator, and do not call execute()",
         );
       }
+
       checkHeld(ticket);
       const result = await work(ticket, context);
       checkFinished(result);

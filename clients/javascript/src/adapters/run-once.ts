@@ -63,14 +63,17 @@ export function runOnce<Arguments extends unknown[], T>(
     throw new InvalidInputError(`holdMin ${holdMin}: it must be a number above 0 and at most ${HOLD_MIN_SECONDS_MAX} (seconds)`);
   }
   if (typeof job !== "function") throw new InvalidInputError("the job is a function, which gets the ticket");
+
   const key = lockKey(prefix, name);
   const runs = new Runs(broker, { lease, holdMax }, logger);
   // A run that has lost its lock may still be working in this process.
   let isRunning = false;
+
   return async function (this: unknown, ...rest) {
     if (isRunning) return undefined;
     const held = await runs.begin(key, holdMin * 1000);
     if (held === undefined) return undefined;
+
     isRunning = true;
     try {
       checkTimeLeft(held.ticket);

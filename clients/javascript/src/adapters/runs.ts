@@ -41,6 +41,7 @@ export class Runs {
   async begin(key: string, minimumMs: number): Promise<Held | undefined> {
     const ticket = await this.#try(key, this.#times, minimumMs);
     if (ticket === undefined) return undefined;
+
     const held = watched(ticket, this.#logger);
     let hasBegun = false;
     try {
@@ -63,8 +64,10 @@ export class Runs {
     // `holdMax` extends past the planned release, so that the marker's normal end isn't logged as a
     // lost lock.
     const times = isLong ? { lease: LEASE_SECONDS_MAX, holdMax: seconds + LEASE_SECONDS_MAX } : { lease: seconds };
+
     const marker = await this.#try(key + MARKER_SUFFIX, times, ms);
     if (marker === undefined) return false;
+
     const held = isLong ? watched(marker, this.#logger) : undefined;
     new Alarm(() => (held === undefined ? marker.abandon() : void held.release()), false).set(ms);
     return true;
@@ -92,6 +95,7 @@ export function checkFinished(result: unknown): void {
       "the job returned a generator, whose body would run without the lock; iterate over it inside the job",
     );
   }
+
   // RxJS marks an Observable with this method.
   const mark = (Symbol as { observable?: symbol }).observable ?? "@@observable";
   if (typeof (result as Record<string | symbol, unknown> | undefined)?.[mark] === "function") {
