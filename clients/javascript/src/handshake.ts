@@ -25,7 +25,8 @@ export class ProofRefused extends Error {}
 
 /** Checks the hello and returns the proof. */
 export function proofFor(hello: Buffer, expected: Expected, token: Buffer): Buffer {
-  const [mode, fingerprint] = expected.mode === "single" ? [0, SINGLE_FINGERPRINT] : [1, expected.fingerprint];
+  const mode = expected.mode === "single" ? 0 : 1;
+  const fingerprint = expected.mode === "single" ? SINGLE_FINGERPRINT : expected.fingerprint;
 
   if (hello.length !== HELLO_SIZE || !hello.subarray(0, 8).equals(MAGIC)) {
     const remedy = "check the address, and that both sides use TLS or neither";

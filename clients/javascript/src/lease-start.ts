@@ -3,7 +3,7 @@
 
 import { Alarm, now, type Moment } from "./clock.js";
 import { ANSWER_GRACE_MS, PROBE_MS } from "./limits.js";
-import { isFromFollower } from "./protocol.js";
+import { isFromFollower, Op } from "./protocol.js";
 import { probeRequest, type Answer, type Request } from "./request.js";
 import type { Session } from "./session.js";
 
@@ -11,7 +11,7 @@ import type { Session } from "./session.js";
  * The replies that advance the lower bound. When a request gets one of these, all later replies
  * were decided after that request was sent.
  */
-const PROOFS: ReadonlySet<string> = new Set(["A", "S", "R", "G", "N", "T"]);
+const PROOFS: ReadonlySet<string> = new Set([Op.Granted, Op.GrantedSet, Op.Released, Op.ReleasedSet, Op.NotHeld, Op.TimedOut]);
 
 /**
  * Tracks one session's lower bound for lease starts, and sends probes to keep it recent while
@@ -53,7 +53,7 @@ export class LeaseStart {
   /** Updates the lower bound from an answer. */
   learn(request: Request, { op }: Answer): void {
     if (PROOFS.has(op)) this.#provenAt = later(request.sentAt, this.#provenAt);
-    if ((request.role === "withdrawal" || request.role === "probe") && op === "R") this.#ordered = true;
+    if ((request.role === "withdrawal" || request.role === "probe") && op === Op.Released) this.#ordered = true;
   }
 
   /** Probes a node that may have lost its leadership, unless a probe is already outstanding. */
@@ -111,7 +111,7 @@ export class LeaseStart {
       this.#asking = false;
       // Stop probing an older server, which doesn't support probes. Keep probing a follower, which
       // may become the leader.
-      if (outcome.type === "answered" && outcome.reply.op !== "R" && !isFromFollower(outcome.reply)) this.stop();
+      if (outcome.type === "answered" && outcome.reply.op !== Op.Released && !isFromFollower(outcome.reply)) this.stop();
     });
     this.#session.submit(probe);
   }

@@ -1,14 +1,46 @@
 // Encodes requests and decodes replies of the client protocol, version 3.
 
-export type RequestKind = "A" | "G" | "R" | "S";
+/** The opcodes of requests. */
+export const Kind = {
+  Acquire: "A",
+  AcquireSet: "S",
+  Release: "R",
+  ReleaseSet: "G",
+} as const;
+
+export type RequestKind = (typeof Kind)[keyof typeof Kind];
+
+/** The opcodes of replies. A successful reply has the same letter as its request. */
+export const Op = {
+  Granted: "A",
+  GrantedSet: "S",
+  Released: "R",
+  ReleasedSet: "G",
+  NotHeld: "N",
+  TimedOut: "T",
+  Busy: "B",
+  Moved: "M",
+  Indeterminate: "I",
+  Refused: "E",
+  Leader: "L",
+} as const;
 
 /** A reply frame. */
 export type Reply =
-  | { readonly op: "A" | "S"; readonly requestId: bigint; readonly token: bigint }
-  | { readonly op: "B" | "G" | "I" | "N" | "R" | "T"; readonly requestId: bigint }
-  | { readonly op: "M"; readonly requestId: bigint; readonly leader: number | undefined }
-  | { readonly op: "E"; readonly requestId: bigint; readonly code: number }
-  | { readonly op: "L"; readonly leader: number | undefined };
+  | { readonly op: typeof Op.Granted | typeof Op.GrantedSet; readonly requestId: bigint; readonly token: bigint }
+  | {
+      readonly op:
+        | typeof Op.Busy
+        | typeof Op.ReleasedSet
+        | typeof Op.Indeterminate
+        | typeof Op.NotHeld
+        | typeof Op.Released
+        | typeof Op.TimedOut;
+      readonly requestId: bigint;
+    }
+  | { readonly op: typeof Op.Moved; readonly requestId: bigint; readonly leader: number | undefined }
+  | { readonly op: typeof Op.Refused; readonly requestId: bigint; readonly code: number }
+  | { readonly op: typeof Op.Leader; readonly leader: number | undefined };
 
 /** The number of slots; 0 in single mode. */
 export type VoterCount = 0 | 1 | 3 | 5;
@@ -25,12 +57,12 @@ const ERROR_NO_LEADER = 4;
 
 /** Whether the server refused the request only because it grants no locks now. */
 export function isNotServing(reply: Reply): boolean {
-  return reply.op === "E" && (reply.code === ERROR_NOT_ACTIVE || reply.code === ERROR_NO_LEADER);
+  return reply.op === Op.Refused && (reply.code === ERROR_NOT_ACTIVE || reply.code === ERROR_NO_LEADER);
 }
 
 /** Whether the reply only means that this node isn't currently serving as the leader. */
 export function isFromFollower(reply: Reply): boolean {
-  return reply.op === "M" || reply.op === "I" || isNotServing(reply);
+  return reply.op === Op.Moved || reply.op === Op.Indeterminate || isNotServing(reply);
 }
 
 const HEAD_SIZE = 3;
@@ -38,46 +70,71 @@ const NO_SLOT = 255;
 const ERROR_CODE_MAX = 7;
 const SEVEN_BIT = 0x7f;
 
-const BODY_SIZES: Readonly<Record<string, number>> = { A: 16, B: 8, E: 9, G: 8, I: 8, L: 1, M: 9, N: 8, R: 8, S: 16, T: 8 };
+const BODY_SIZES: Readonly<Record<string, number>> = {
+  [Op.Granted]: 16,
+  [Op.Busy]: 8,
+  [Op.Refused]: 9,
+  [Op.ReleasedSet]: 8,
+  [Op.Indeterminate]: 8,
+  [Op.Leader]: 1,
+  [Op.Moved]: 9,
+  [Op.NotHeld]: 8,
+  [Op.Released]: 8,
+  [Op.GrantedSet]: 16,
+  [Op.TimedOut]: 8,
+};
+
+const ACQUIRES = [Kind.Acquire, Kind.AcquireSet];
+const RELEASES = [Kind.Release, Kind.ReleaseSet];
+const ALL_KINDS = [...ACQUIRES, ...RELEASES];
 
 /** The kinds of request that each error code can answer. */
-const ERROR_ANSWERS = ["", "ARSG", "AS", "ARSG", "ARSG", "SG", "RG", "RG"] as const;
+const ERROR_ANSWERS: Readonly<Record<number, readonly RequestKind[]>> = {
+  1: ALL_KINDS,
+  2: ACQUIRES,
+  3: ALL_KINDS,
+  4: ALL_KINDS,
+  5: [Kind.AcquireSet, Kind.ReleaseSet],
+  6: RELEASES,
+  7: RELEASES,
+};
 
-const ANSWERS: Readonly<Record<Exclude<Reply["op"], "E" | "L">, string>> = {
-  A: "A",
-  B: "AS",
-  G: "G",
-  I: "ARSG",
-  M: "ARSG",
-  N: "RG",
-  R: "R",
-  S: "S",
-  T: "AS",
+/** The kinds of request that each reply other than an error can answer. */
+const ANSWERS: Readonly<Record<Exclude<Reply["op"], typeof Op.Refused | typeof Op.Leader>, readonly RequestKind[]>> = {
+  [Op.Granted]: [Kind.Acquire],
+  [Op.GrantedSet]: [Kind.AcquireSet],
+  [Op.Released]: [Kind.Release],
+  [Op.ReleasedSet]: [Kind.ReleaseSet],
+  [Op.NotHeld]: RELEASES,
+  [Op.TimedOut]: ACQUIRES,
+  [Op.Busy]: ACQUIRES,
+  [Op.Moved]: ALL_KINDS,
+  [Op.Indeterminate]: ALL_KINDS,
 };
 
 /** Whether a reply can answer a request of this kind. */
-export function answers(reply: Exclude<Reply, { op: "L" }>, kind: RequestKind): boolean {
-  const kinds = reply.op === "E" ? (ERROR_ANSWERS[reply.code] ?? "") : ANSWERS[reply.op];
+export function answers(reply: Exclude<Reply, { op: typeof Op.Leader }>, kind: RequestKind): boolean {
+  const kinds = reply.op === Op.Refused ? (ERROR_ANSWERS[reply.code] ?? []) : ANSWERS[reply.op];
   return kinds.includes(kind);
 }
 
-/** Encodes `A` for one key or `S` for a set. The keys must be checked and ascending. */
+/** Encodes `Acquire` for one key or `AcquireSet` for a set. The keys must be checked and ascending. */
 export function encodeAcquire(requestId: bigint, waitSeconds: number, leaseSeconds: number, keys: readonly Buffer[]): Buffer {
-  const frame = newFrame(keys.length === 1 ? "A" : "S", 10, requestId, keys);
+  const frame = newFrame(keys.length === 1 ? Kind.Acquire : Kind.AcquireSet, 10, requestId, keys);
   frame[11] = waitSeconds;
   frame[12] = leaseSeconds;
   return frame;
 }
 
-/** Encodes `R` for one key or `G` for a set. The keys must be checked and ascending. */
+/** Encodes `Release` for one key or `ReleaseSet` for a set. The keys must be checked and ascending. */
 export function encodeRelease(requestId: bigint, token: bigint, keys: readonly Buffer[]): Buffer {
-  const frame = newFrame(keys.length === 1 ? "R" : "G", 16, requestId, keys);
+  const frame = newFrame(keys.length === 1 ? Kind.Release : Kind.ReleaseSet, 16, requestId, keys);
   frame.writeBigUInt64BE(token, 11);
   return frame;
 }
 
 /**
- * Encodes the queue position hint for the acquire with the next id: an `R` whose key begins with a space. The times are
+ * Encodes the queue position hint for the acquire with the next id: a `Release` whose key begins with a space. The times are
  * microseconds.
  */
 export function encodeHint(requestId: bigint, firstSentAt: number, now: number): Buffer {
@@ -86,12 +143,12 @@ export function encodeHint(requestId: bigint, firstSentAt: number, now: number):
   return encodeRelease(requestId, BigInt(firstSentAt), [key]);
 }
 
-/** Encodes the client's name: an `R` with the token 1, whose key begins with a line feed. */
+/** Encodes the client's name: a `Release` with the token 1, whose key begins with a line feed. */
 export function encodeClientName(requestId: bigint, name: string): Buffer {
   return encodeRelease(requestId, 1n, [Buffer.from(`\n${name}`)]);
 }
 
-/** Encodes a renewal: a `G` with a space and the grant's first key. */
+/** Encodes a renewal: a `ReleaseSet` with a space and the grant's first key. */
 export function encodeRenewal(requestId: bigint, token: bigint, key: Buffer): Buffer {
   return encodeRelease(requestId, token, [Buffer.from(" "), key]);
 }
@@ -147,7 +204,7 @@ export class ReplyDecoder {
     const op = String.fromCharCode(opcode);
     const bodySize = opcode <= SEVEN_BIT && Object.hasOwn(BODY_SIZES, op) ? BODY_SIZES[op] : undefined;
     if (bodySize === undefined) throw invalidReply(`unknown reply opcode ${opcode}`);
-    if (op === "L" && this.voterCount === 0) throw invalidReply("leader announcement outside cluster mode");
+    if (op === Op.Leader && this.voterCount === 0) throw invalidReply("leader announcement outside cluster mode");
 
     if (bytes.length - offset < HEAD_SIZE) return undefined;
     if (bytes.readUInt16BE(offset + 1) !== bodySize) throw invalidReply("reply body length does not match the opcode");
@@ -157,24 +214,24 @@ export class ReplyDecoder {
   #decode(bytes: Buffer, offset: number): Reply {
     const op = String.fromCharCode(bytes[offset]!) as Reply["op"];
     const body = offset + HEAD_SIZE;
-    if (op === "L") return { op, leader: this.#slot(bytes[body]!) };
+    if (op === Op.Leader) return { op, leader: this.#slot(bytes[body]!) };
 
     const requestId = bytes.readBigUInt64BE(body);
     if (requestId === 0n) throw invalidReply("request id of a reply is 0");
 
     switch (op) {
-      case "A":
-      case "S": {
+      case Op.Granted:
+      case Op.GrantedSet: {
         const token = bytes.readBigUInt64BE(body + 8);
         if (token === 0n) throw invalidReply("grant with token 0");
         return { op, requestId, token };
       }
-      case "E": {
+      case Op.Refused: {
         const code = bytes[body + 8]!;
         if (code < 1 || code > ERROR_CODE_MAX) throw invalidReply(`unknown error code ${code}`);
         return { op, requestId, code };
       }
-      case "M":
+      case Op.Moved:
         return { op, requestId, leader: this.#slot(bytes[body + 8]!) };
       default:
         return { op, requestId };

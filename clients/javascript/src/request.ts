@@ -2,11 +2,20 @@
 
 import type { Moment } from "./clock.js";
 import { ANSWER_GRACE_MS } from "./limits.js";
-import { encodeAcquire, encodeHint, encodeRelease, encodeRenewal, type Reply, type RequestKind } from "./protocol.js";
+import {
+  encodeAcquire,
+  encodeHint,
+  encodeRelease,
+  encodeRenewal,
+  Kind,
+  type Op,
+  type Reply,
+  type RequestKind,
+} from "./protocol.js";
 import type { QueuePosition } from "./queue-position.js";
 import type { Session } from "./session.js";
 
-export type Answer = Exclude<Reply, { op: "L" }>;
+export type Answer = Exclude<Reply, { op: typeof Op.Leader }>;
 
 /** How a request ended. */
 export type Outcome =
@@ -51,7 +60,7 @@ export class Request {
   ) {}
 
   get isAcquire(): boolean {
-    return this.kind === "A" || this.kind === "S";
+    return this.kind === Kind.Acquire || this.kind === Kind.AcquireSet;
   }
 
   /** Marks the request as sent, and returns its frame. */
@@ -85,7 +94,7 @@ export function acquireRequest(
     return encodeAcquire(request.id, wait, leaseSeconds, keys);
   };
 
-  return new Request(keys.length === 1 ? "A" : "S", encode, listener, undefined, position);
+  return new Request(keys.length === 1 ? Kind.Acquire : Kind.AcquireSet, encode, listener, undefined, position);
 }
 
 /**
@@ -94,7 +103,7 @@ export function acquireRequest(
  */
 export function hintRequest(firstSentAt: number, now: number): Request {
   return new Request(
-    "R",
+    Kind.Release,
     ({ id }) => encodeHint(id, firstSentAt, now),
     () => undefined,
     "hint",
@@ -103,17 +112,17 @@ export function hintRequest(firstSentAt: number, now: number): Request {
 
 /** Creates a release. */
 export function releaseRequest(keys: readonly Buffer[], token: bigint, listener: (outcome: Outcome) => void): Request {
-  return new Request(keys.length === 1 ? "R" : "G", ({ id }) => encodeRelease(id, token, keys), listener);
+  return new Request(keys.length === 1 ? Kind.Release : Kind.ReleaseSet, ({ id }) => encodeRelease(id, token, keys), listener);
 }
 
 /** Creates a renewal of the lease. `key` is the first key of the lock. */
 export function renewalRequest(key: Buffer, token: bigint, role: RenewalRole, listener: (outcome: Outcome) => void): Request {
-  return new Request("G", ({ id }) => encodeRenewal(id, token, key), listener, role);
+  return new Request(Kind.ReleaseSet, ({ id }) => encodeRenewal(id, token, key), listener, role);
 }
 
 /** Creates the withdrawal of an acquire that was sent. Protocol, "Withdraw". */
 export function withdrawalRequest(acquire: Request, listener: (outcome: Outcome) => void): Request {
-  return new Request("R", ({ id }) => encodeWithdrawal(id, acquire), listener, "withdrawal");
+  return new Request(Kind.Release, ({ id }) => encodeWithdrawal(id, acquire), listener, "withdrawal");
 }
 
 /**
@@ -121,7 +130,7 @@ export function withdrawalRequest(acquire: Request, listener: (outcome: Outcome)
  * shows that unanswered acquires were still waiting.
  */
 export function probeRequest(listener: (outcome: Outcome) => void): Request {
-  return new Request("R", (request) => encodeWithdrawal(request.id, request), listener, "probe");
+  return new Request(Kind.Release, (request) => encodeWithdrawal(request.id, request), listener, "probe");
 }
 
 function encodeWithdrawal(id: bigint, { id: withdrawnId, session }: Request): Buffer {

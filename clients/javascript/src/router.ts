@@ -156,7 +156,8 @@ export class Router implements SessionOwner {
   }
 
   #follow(slot: number | undefined): void {
-    this.#leaderSlot = this.#namedSlot = slot;
+    this.#leaderSlot = slot;
+    this.#namedSlot = slot;
     if (slot !== undefined) this.#slots.hurry(slot);
   }
 

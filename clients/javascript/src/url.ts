@@ -66,7 +66,8 @@ function parseCleanedUrl(url: string, source: string): Target {
 
   const parameters = parseQuery(query, source);
   const tls = scheme[1] === "" ? "off" : "system";
-  const [tokenFile, ca] = ["token_file", "ca"].map((name) => parameters.get(name));
+  const tokenFile = parameters.get("token_file");
+  const ca = parameters.get("ca");
   const [fingerprint, serverName] = ["fingerprint", "server_name"].map((name) => {
     const value = parameters.get(name);
     return value === undefined ? undefined : cleaned(value);
