@@ -11,7 +11,7 @@ import type { Session } from "./session.js";
  * The replies that advance the lower bound. When a request gets one of these, all later replies
  * were decided after that request was sent.
  */
-const PROOFS: ReadonlySet<string> = new Set([Op.Granted, Op.GrantedSet, Op.Released, Op.ReleasedSet, Op.NotHeld, Op.TimedOut]);
+const LOWER_BOUND_OPS: ReadonlySet<string> = new Set([Op.Granted, Op.GrantedSet, Op.Released, Op.ReleasedSet, Op.NotHeld, Op.TimedOut]);
 
 /**
  * Tracks one session's lower bound for lease starts, and sends probes to keep it recent while
@@ -26,7 +26,7 @@ export class LeaseStart {
    */
   #ordered = false;
   /** The send time of the latest request whose reply advanced the lower bound. */
-  #provenAt: Moment | undefined;
+  #lowerBound: Moment | undefined;
   readonly #nextCheck = new Alarm(() => this.#check());
   #checking = false;
   #asking = false;
@@ -47,12 +47,12 @@ export class LeaseStart {
 
   /** Returns the earliest time at which the server can have decided this unanswered request. */
   timeBefore({ sentAt }: Request): Moment {
-    return this.#ordered ? later(sentAt, this.#provenAt) : sentAt;
+    return this.#ordered ? later(sentAt, this.#lowerBound) : sentAt;
   }
 
   /** Updates the lower bound from an answer. */
   learn(request: Request, { op }: Answer): void {
-    if (PROOFS.has(op)) this.#provenAt = later(request.sentAt, this.#provenAt);
+    if (LOWER_BOUND_OPS.has(op)) this.#lowerBound = later(request.sentAt, this.#lowerBound);
     if ((request.role === "withdrawal" || request.role === "probe") && op === Op.Released) this.#ordered = true;
   }
 

@@ -4,7 +4,7 @@
 import { now } from "./clock.js";
 import { NO_CALL } from "./events.js";
 import { escaped, quoted } from "./keys.js";
-import { UNTAKEN_WARNING_MS, WARNING_PAUSE_MS } from "./limits.js";
+import { NOT_QUEUED_WARNING_MS, WARNING_PAUSE_MS } from "./limits.js";
 
 /** When each broker last warned. */
 const warnedAt = new WeakMap<object, number>();
@@ -27,7 +27,7 @@ export class WaitWarning {
 
   get isDue(): boolean {
     const time = now();
-    return time - this.#since >= UNTAKEN_WARNING_MS && time - (warnedAt.get(this.#broker) ?? -Infinity) >= WARNING_PAUSE_MS;
+    return time - this.#since >= NOT_QUEUED_WARNING_MS && time - (warnedAt.get(this.#broker) ?? -Infinity) >= WARNING_PAUSE_MS;
   }
 
   emit(cause: Error): void {

@@ -12,7 +12,7 @@ import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { chosenClientName, defaultClientName } from "../src/client-name.js";
 import { Broker, InvalidInputError } from "../src/index.js";
-import { SILENCE_MS, SUSPICION_MS } from "../src/limits.js";
+import { LIVENESS_CHECK_MS, SILENCE_MS } from "../src/limits.js";
 import { announce, cluster, connect, friendly, serve, TIMES } from "./support/broker.js";
 import { replyFrame, u64, until, type ScriptedServer } from "./support/server.js";
 
@@ -161,7 +161,7 @@ test("off sends no name", async () => {
 test("an unanswered name makes no connection silent, not even when another node leads", async () => {
   const { nodes } = await cluster([0, 1, 2], () => ({ onName: unanswered }));
   announce(nodes[1]!, 1);
-  await setTimeout(SILENCE_MS + 2 * SUSPICION_MS);
+  await setTimeout(SILENCE_MS + 2 * LIVENESS_CHECK_MS);
   for (const { peers, names, requests } of nodes) assert.deepEqual([peers.length, names.length, requests.length], [1, 1, 0]);
 });
 
