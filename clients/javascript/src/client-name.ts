@@ -3,7 +3,11 @@
 import { hostname } from "node:os";
 import { basename, isAbsolute } from "node:path";
 import { InvalidInputError } from "./errors.js";
-import { CLIENT_NAME_SIZE_BYTES_MAX, HOST_NAME_SIZE_BYTES_MAX, SETTING_SIZE_BYTES_MAX } from "./limits.js";
+import {
+  CLIENT_NAME_SIZE_BYTES_MAX,
+  HOST_NAME_SIZE_BYTES_MAX,
+  SETTING_SIZE_BYTES_MAX,
+} from "./limits.js";
 import { cleaned } from "./pasted.js";
 
 const VARIABLE = "TICKETING_CLIENT_NAME";
@@ -27,15 +31,24 @@ export function chosenClientName(option: string | undefined): string | undefined
   return defaultClientName(unlessDenied(hostname), process.pid, PROGRAM);
 }
 
-export function defaultClientName(host: string | undefined, pid: number | undefined, program: string | undefined): string {
+export function defaultClientName(
+  host: string | undefined,
+  pid: number | undefined,
+  program: string | undefined,
+): string {
   const name = `${truncated(host || "-", HOST_NAME_SIZE_BYTES_MAX)}/${pid ?? "-"}/${program || "-"}`;
   return truncated(name, CLIENT_NAME_SIZE_BYTES_MAX);
 }
 
 /** Validates a client name. The error doesn't quote the value, which may be a misplaced token. */
 function checkedName(value: unknown, source: string): string | undefined {
-  const name = typeof value === "string" && value.length <= SETTING_SIZE_BYTES_MAX ? cleaned(value) : "";
-  if (name === "" || Buffer.byteLength(name) > CLIENT_NAME_SIZE_BYTES_MAX || /:\/\/|\p{Surrogate}/u.test(name)) {
+  const name =
+    typeof value === "string" && value.length <= SETTING_SIZE_BYTES_MAX ? cleaned(value) : "";
+  if (
+    name === "" ||
+    Buffer.byteLength(name) > CLIENT_NAME_SIZE_BYTES_MAX ||
+    /:\/\/|\p{Surrogate}/u.test(name)
+  ) {
     throw new InvalidInputError(
       `${source}: a client name is a string of 1 to ${CLIENT_NAME_SIZE_BYTES_MAX} bytes of UTF-8 and not a URL; ` +
         'give such a name, or "off" to send no name',

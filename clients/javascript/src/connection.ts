@@ -5,7 +5,15 @@ import * as tls from "node:tls";
 import { certificateRemedy } from "./authorities.js";
 import { Alarm, now, pause } from "./clock.js";
 import { connectToAny, lookUp } from "./dial.js";
-import { checkVerdict, HELLO_SIZE, NONCE_OFFSET, ProofRefused, proofFor, SLOT_OFFSET, type Expected } from "./handshake.js";
+import {
+  checkVerdict,
+  HELLO_SIZE,
+  NONCE_OFFSET,
+  ProofRefused,
+  proofFor,
+  SLOT_OFFSET,
+  type Expected,
+} from "./handshake.js";
 import { BACKOFF_MS_MAX, BACKOFF_MS_MIN, HANDSHAKE_MS, LONG_SESSION_MS } from "./limits.js";
 import { Once } from "./once.js";
 import type { Endpoint } from "./options.js";
@@ -61,17 +69,24 @@ export class Connection {
   /** Why the connection is not usable. */
   get trouble(): string {
     const before = this.#lastFailure === undefined ? "" : ` (before: ${this.#lastFailure})`;
-    if (this.#lookingUp) return `the name ${this.#config.endpoint.host} is still being looked up${before}`;
+    if (this.#lookingUp)
+      return `the name ${this.#config.endpoint.host} is still being looked up${before}`;
 
     const state = this.#awaitsFirstByte ? `no hello yet: ${NO_HELLO_HINT}` : "no answer yet";
     if (this.#lastFailure === undefined) return `${state}; ${STILL_CONNECTING_HINT}`;
     // A server at its connection limit did send a hello last time, so the hint about a missing
     // hello would mislead.
-    return this.#awaitsFirstByte && this.#lastFailure !== NO_VERDICT ? state + before : this.#lastFailure;
+    return this.#awaitsFirstByte && this.#lastFailure !== NO_VERDICT
+      ? state + before
+      : this.#lastFailure;
   }
 
   get #awaitsFirstByte(): boolean {
-    return this.#config.tls === undefined && this.#socket?.destroyed === false && this.#socket.bytesRead === 0;
+    return (
+      this.#config.tls === undefined &&
+      this.#socket?.destroyed === false &&
+      this.#socket.bytesRead === 0
+    );
   }
 
   /** Cuts the back-off pause short. Used when this connection may lead to the new leader. */
@@ -100,7 +115,10 @@ export class Connection {
     }
   }
 
-  /** Waits before the next attempt to connect. The time is random, so that many clients do not come back together. */
+  /**
+   * Waits before the next attempt to connect. The time is random, so that many clients do not come
+   * back together.
+   */
   async #pause(backOff: number): Promise<void> {
     this.#backOffEnd = new Once();
     const ms = backOff * (0.5 + Math.random() / 2);
@@ -156,7 +174,9 @@ export class Connection {
     const limit = new Alarm(() => {
       isLate = true;
       const late = `no handshake within ${HANDSHAKE_MS / 1000} s`;
-      this.#socket?.destroy(this.#awaitsFirstByte ? new ProtocolError(`${late}: ${NO_HELLO_HINT}`) : new Error(late));
+      this.#socket?.destroy(
+        this.#awaitsFirstByte ? new ProtocolError(`${late}: ${NO_HELLO_HINT}`) : new Error(late),
+      );
     });
     limit.set(HANDSHAKE_MS);
 
@@ -166,7 +186,9 @@ export class Connection {
         const secured = tls.connect({ ...this.#config.tls, socket: plain });
         this.#setSocket(secured);
         await waitFor(secured, "secureConnect", HANDSHAKE_MS).catch((error: unknown) => {
-          throw secured.authorizationError ? new ProtocolError(`${describe(error)}: ${certificateRemedy(error)}`) : error;
+          throw secured.authorizationError
+            ? new ProtocolError(`${describe(error)}: ${certificateRemedy(error)}`)
+            : error;
         });
         socket = secured;
       }
@@ -198,7 +220,12 @@ export class Connection {
       this.#claimSlot(hello);
 
       const closed = new Promise((resolve) => socket.once("close", resolve));
-      this.session = new Session(socket, hello.toString("hex", NONCE_OFFSET), this.address, this.#config.owner);
+      this.session = new Session(
+        socket,
+        hello.toString("hex", NONCE_OFFSET),
+        this.address,
+        this.#config.owner,
+      );
       this.#config.onConnected();
       await closed;
     }
@@ -210,6 +237,7 @@ export class Connection {
 /** Describes the end of a session for users. */
 function describe(error: unknown): string {
   const message = error instanceof Error ? error.message : String(error);
-  const remedy = error instanceof ProtocolError ? "" : "; check the address, the server and the TLS settings";
+  const remedy =
+    error instanceof ProtocolError ? "" : "; check the address, the server and the TLS settings";
   return `${message}${remedy}`;
 }

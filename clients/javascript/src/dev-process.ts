@@ -49,9 +49,15 @@ export class DevProcess {
     const child = this.#child;
     let cancelLimit: (() => void) | undefined;
     const late = new Promise<{ reason: string }>((resolve) => {
-      cancelLimit = startTimer(() => resolve({ reason: `was not ready after ${startMsMax / 1000} s` }), startMsMax, true);
+      cancelLimit = startTimer(
+        () => resolve({ reason: `was not ready after ${startMsMax / 1000} s` }),
+        startMsMax,
+        true,
+      );
     });
-    const early = this.#ended.then(() => ({ reason: `ended (${child.signalCode ?? `status ${String(child.exitCode)}`})` }));
+    const early = this.#ended.then(() => ({
+      reason: `ended (${child.signalCode ?? `status ${String(child.exitCode)}`})`,
+    }));
 
     const first = await Promise.race([this.#firstLine(), late, early]);
     cancelLimit?.();
@@ -59,14 +65,19 @@ export class DevProcess {
     if (typeof first === "string" && first.startsWith(URL_PREFIX)) {
       // A forgotten server must not keep the test process alive. The server stops when that process
       // exits, because its standard input closes.
-      for (const handle of [child, child.stdin, child.stdout, child.stderr]) (handle as { unref?(): unknown }).unref?.();
+      for (const handle of [child, child.stdin, child.stdout, child.stderr])
+        (handle as { unref?(): unknown }).unref?.();
       return first.slice(URL_PREFIX.length).trim();
     }
 
     await this.stop();
     const cause = this.#startError;
-    if (cause !== undefined) throw new Error(`${child.spawnfile} cannot be started (${cause.message}); ${remedy}`, { cause });
-    const reason = typeof first === "string" ? `printed another first line than ${URL_PREFIX}` : first.reason;
+    if (cause !== undefined)
+      throw new Error(`${child.spawnfile} cannot be started (${cause.message}); ${remedy}`, {
+        cause,
+      });
+    const reason =
+      typeof first === "string" ? `printed another first line than ${URL_PREFIX}` : first.reason;
     throw new Error(`\`${child.spawnfile} dev\` ${reason}; its standard error:\n${this.#errors}`);
   }
 

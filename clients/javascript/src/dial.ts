@@ -3,7 +3,13 @@
 import dns from "node:dns";
 import * as net from "node:net";
 import { Alarm } from "./clock.js";
-import { ADDRESS_COUNT_MAX, CONNECT_MS, KEEPALIVE_MS, LOOKUP_MS, NEXT_ADDRESS_MS } from "./limits.js";
+import {
+  ADDRESS_COUNT_MAX,
+  CONNECT_MS,
+  KEEPALIVE_MS,
+  LOOKUP_MS,
+  NEXT_ADDRESS_MS,
+} from "./limits.js";
 import type { Once } from "./once.js";
 import { waitFor } from "./socket.js";
 
@@ -32,7 +38,9 @@ export function lookUp(host: string, cancel: Once): Promise<readonly string[]> {
       else resolve(found);
     };
     const onCancel = (): void => end(new Error("cancelled"));
-    const limit = new Alarm(() => end(new Error(`no answer to the lookup of the name ${host} within ${LOOKUP_MS / 1000} s`)));
+    const limit = new Alarm(() =>
+      end(new Error(`no answer to the lookup of the name ${host} within ${LOOKUP_MS / 1000} s`)),
+    );
 
     limit.set(LOOKUP_MS);
     cancel.watch(onCancel);
@@ -46,7 +54,8 @@ function startLookup(host: string, waiters: Set<(found: Found) => void>): void {
     lookups.delete(host);
     for (const waiter of waiters) waiter(found);
   };
-  const fail = (cause: unknown): void => end(new Error(`the lookup of the name ${host} failed: ${String(cause)}`, { cause }));
+  const fail = (cause: unknown): void =>
+    end(new Error(`the lookup of the name ${host} failed: ${String(cause)}`, { cause }));
 
   lookups.set(host, waiters);
   // The same hints as in `net.connect`.
@@ -66,7 +75,11 @@ function startLookup(host: string, waiters: Set<(found: Found) => void>): void {
  * `NEXT_ADDRESS_MS`, or as soon as one fails. Node's `autoSelectFamily` would abort each attempt
  * when the next starts, and so miss a distant server.
  */
-export function connectToAny(addresses: readonly string[], port: number, cancel: Once): Promise<net.Socket> {
+export function connectToAny(
+  addresses: readonly string[],
+  port: number,
+  cancel: Once,
+): Promise<net.Socket> {
   return new Promise((resolve, reject) => {
     const untried = [...addresses];
     const connecting = new Set<net.Socket>();
@@ -85,7 +98,13 @@ export function connectToAny(addresses: readonly string[], port: number, cancel:
       const host = untried.shift();
       if (host === undefined) return connecting.size === 0 ? end() : undefined;
 
-      const socket = net.connect({ host, port, noDelay: true, keepAlive: true, keepAliveInitialDelay: KEEPALIVE_MS });
+      const socket = net.connect({
+        host,
+        port,
+        noDelay: true,
+        keepAlive: true,
+        keepAliveInitialDelay: KEEPALIVE_MS,
+      });
       // "close" follows every error.
       socket.on("error", () => undefined);
 

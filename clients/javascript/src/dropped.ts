@@ -44,8 +44,11 @@ export function warnIfHeld({ lock, remainingMs }: Lease): void {
 
   const keys = quotedKeys(lock.keys).join(", ");
   const remedy = "keep the ticket while the work runs and then call release(), or use withLock()";
-  process.emitWarning(`the ticket for ${keys} was garbage-collected, so its lock is released; ${remedy}`, {
-    type: "TicketingWarning",
-    code: "TICKETING_TICKET_COLLECTED",
-  });
+  process.emitWarning(
+    `the ticket for ${keys} was garbage-collected, so its lock is released; ${remedy}`,
+    {
+      type: "TicketingWarning",
+      code: "TICKETING_TICKET_COLLECTED",
+    },
+  );
 }

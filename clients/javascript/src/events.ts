@@ -22,7 +22,11 @@ export interface BrokerListener {
    */
   acquired?(event: { readonly keys: readonly string[]; readonly waitMs: number }): unknown;
   /** Called when an acquire fails or is cancelled, `waitMs` after it began. */
-  acquireFailed?(event: { readonly keys: readonly string[]; readonly error: TicketingError; readonly waitMs: number }): unknown;
+  acquireFailed?(event: {
+    readonly keys: readonly string[];
+    readonly error: TicketingError;
+    readonly waitMs: number;
+  }): unknown;
   /**
    * Called when a release succeeds or fails, `heldMs` after the grant. This includes releases that
    * the broker starts in the background.

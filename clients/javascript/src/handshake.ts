@@ -13,12 +13,14 @@ const VERSION = 3;
 const PROOF_DOMAIN = Buffer.from("TCK/CLIENT/AUTH3", "latin1");
 const SINGLE_FINGERPRINT = createHash("sha256").update("ticketing/single/v3").digest();
 const SINGLE_SLOT = 255;
-const MODE_REMEDY = "give one address for a single server, or the addresses of all nodes of a cluster with its fingerprint";
+const MODE_REMEDY =
+  "give one address for a single server, or the addresses of all nodes of a cluster with its fingerprint";
 const VERSION_REMEDY = "use a client and a server of the same protocol version";
 
 /** The expected server: a single server, or any node of a cluster. */
 export type Expected =
-  { readonly mode: "single" } | { readonly mode: "cluster"; readonly voterCount: number; readonly fingerprint: Buffer };
+  | { readonly mode: "single" }
+  | { readonly mode: "cluster"; readonly voterCount: number; readonly fingerprint: Buffer };
 
 /** The server refused the token. */
 export class ProofRefused extends Error {}
@@ -36,23 +38,37 @@ export function proofFor(hello: Buffer, expected: Expected, token: Buffer): Buff
   const version = hello.readUInt16BE(8);
   if (version !== VERSION) {
     const versions = `${version}, expected ${VERSION}`;
-    throw new ProtocolError(`handshake: server speaks another wire version (${versions}); ${VERSION_REMEDY}`);
+    throw new ProtocolError(
+      `handshake: server speaks another wire version (${versions}); ${VERSION_REMEDY}`,
+    );
   }
 
-  if (hello[10] !== mode) throw new ProtocolError(`handshake: the server runs in the other mode; ${MODE_REMEDY}`);
+  if (hello[10] !== mode)
+    throw new ProtocolError(`handshake: the server runs in the other mode; ${MODE_REMEDY}`);
   const slot = hello[SLOT_OFFSET]!;
   if (expected.mode === "single" ? slot !== SINGLE_SLOT : slot >= expected.voterCount) {
-    throw new ProtocolError(`handshake: the server's slot ${slot} is outside the cluster; ${MODE_REMEDY}`);
+    throw new ProtocolError(
+      `handshake: the server's slot ${slot} is outside the cluster; ${MODE_REMEDY}`,
+    );
   }
 
   const head = Buffer.from([0, VERSION, mode]);
   return createHmac("sha256", token)
-    .update(Buffer.concat([PROOF_DOMAIN, head, fingerprint, Buffer.from([slot]), hello.subarray(NONCE_OFFSET)]))
+    .update(
+      Buffer.concat([
+        PROOF_DOMAIN,
+        head,
+        fingerprint,
+        Buffer.from([slot]),
+        hello.subarray(NONCE_OFFSET),
+      ]),
+    )
     .digest();
 }
 
 /** Checks the result byte. */
 export function checkVerdict(verdict: number): void {
   if (verdict === 0) throw new ProofRefused("the server refused the token");
-  if (verdict !== 1) throw new ProtocolError(`handshake: unknown result ${verdict}; ${VERSION_REMEDY}`);
+  if (verdict !== 1)
+    throw new ProtocolError(`handshake: unknown result ${verdict}; ${VERSION_REMEDY}`);
 }

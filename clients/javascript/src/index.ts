@@ -25,6 +25,12 @@ export {
 export type { BrokerListener } from "./events.js";
 export type { BrokerLike, TicketLike } from "./interfaces.js";
 export type { Key } from "./keys.js";
-export type { AcquireOptions, BrokerOptions, LongWaitOptions, TlsOptions, UrlOptions } from "./options.js";
+export type {
+  AcquireOptions,
+  BrokerOptions,
+  LongWaitOptions,
+  TlsOptions,
+  UrlOptions,
+} from "./options.js";
 export type { ReleaseOutcome } from "./lock.js";
 export { Ticket, type TicketDomain } from "./ticket.js";

@@ -22,5 +22,9 @@ export interface TicketLike extends AsyncDisposable {
 export interface BrokerLike {
   acquire(key: Key, options: AcquireOptions): Promise<TicketLike>;
   acquireSet(keys: Iterable<Key>, options: AcquireOptions): Promise<TicketLike>;
-  withLock<T>(key: Key, options: AcquireOptions, work: (ticket: TicketLike) => Promise<T> | T): Promise<T>;
+  withLock<T>(
+    key: Key,
+    options: AcquireOptions,
+    work: (ticket: TicketLike) => Promise<T> | T,
+  ): Promise<T>;
 }

@@ -21,7 +21,9 @@ export function checkedKey(key: Key): Buffer {
   if (!hasValidSize || bytes.includes(SPACE) || bytes.includes(LF) || bytes.includes(CR)) {
     const start = quoted(bytes.toString("utf8", 0, KEY_SIZE_BYTES_MAX));
     const rule = `a key is 1 to ${KEY_SIZE_BYTES_MAX} bytes of UTF-8 without space, LF and CR`;
-    throw new InvalidInputError(`key ${start} (${bytes.length} bytes): ${rule}; keyForName turns a name into a valid key`);
+    throw new InvalidInputError(
+      `key ${start} (${bytes.length} bytes): ${rule}; keyForName turns a name into a valid key`,
+    );
   }
 
   return bytes;
@@ -30,14 +32,22 @@ export function checkedKey(key: Key): Buffer {
 /** Checks the keys, sorts them by their bytes and removes duplicates. */
 export function checkedKeySet(keys: Iterable<Key>): Buffer[] {
   // A string is iterable too, but each letter would become a key.
-  if (typeof keys === "string" || types.isUint8Array(keys) || typeof keys?.[Symbol.iterator] !== "function") {
-    throw new InvalidInputError('acquireSet takes an array of keys, such as ["a", "b"]; use acquire for one key');
+  if (
+    typeof keys === "string" ||
+    types.isUint8Array(keys) ||
+    typeof keys?.[Symbol.iterator] !== "function"
+  ) {
+    throw new InvalidInputError(
+      'acquireSet takes an array of keys, such as ["a", "b"]; use acquire for one key',
+    );
   }
 
   const sorted = Array.from(keys, checkedKey).sort((left, right) => Buffer.compare(left, right));
   const unique = sorted.filter((key, index) => index === 0 || !key.equals(sorted[index - 1]!));
   if (unique.length < 1 || unique.length > SET_KEY_COUNT_MAX) {
-    throw new InvalidInputError(`a key set of ${unique.length}: give 1 to ${SET_KEY_COUNT_MAX} distinct keys`);
+    throw new InvalidInputError(
+      `a key set of ${unique.length}: give 1 to ${SET_KEY_COUNT_MAX} distinct keys`,
+    );
   }
 
   return unique;
@@ -60,7 +70,10 @@ export function quoted(text: string): string {
 
 /** Escapes control characters, because they could change what a terminal shows. */
 export function escaped(text: string): string {
-  return text.replace(INVISIBLE, (character) => `\\u${character.charCodeAt(0).toString(16).padStart(4, "0")}`);
+  return text.replace(
+    INVISIBLE,
+    (character) => `\\u${character.charCodeAt(0).toString(16).padStart(4, "0")}`,
+  );
 }
 
 function keyBytes(key: Key): Buffer {
@@ -72,7 +85,9 @@ function keyBytes(key: Key): Buffer {
   }
 
   if (!types.isUint8Array(key)) {
-    throw new InvalidInputError("a key is a string or a Uint8Array; use acquireSet for several keys");
+    throw new InvalidInputError(
+      "a key is a string or a Uint8Array; use acquireSet for several keys",
+    );
   }
   try {
     UTF8.decode(key);

@@ -11,7 +11,14 @@ import type { Session } from "./session.js";
  * The replies that advance the lower bound. When a request gets one of these, all later replies
  * were decided after that request was sent.
  */
-const LOWER_BOUND_OPS: ReadonlySet<string> = new Set([Op.Granted, Op.GrantedSet, Op.Released, Op.ReleasedSet, Op.NotHeld, Op.TimedOut]);
+const LOWER_BOUND_OPS: ReadonlySet<string> = new Set([
+  Op.Granted,
+  Op.GrantedSet,
+  Op.Released,
+  Op.ReleasedSet,
+  Op.NotHeld,
+  Op.TimedOut,
+]);
 
 /**
  * Tracks one session's lower bound for lease starts, and sends probes to keep it recent while
@@ -53,7 +60,8 @@ export class LeaseStart {
   /** Updates the lower bound from an answer. */
   learn(request: Request, { op }: Answer): void {
     if (LOWER_BOUND_OPS.has(op)) this.#lowerBound = later(request.sentAt, this.#lowerBound);
-    if ((request.role === "withdrawal" || request.role === "probe") && op === Op.Released) this.#ordered = true;
+    if ((request.role === "withdrawal" || request.role === "probe") && op === Op.Released)
+      this.#ordered = true;
   }
 
   /** Probes a node that may have lost its leadership, unless a probe is already outstanding. */
@@ -94,7 +102,10 @@ export class LeaseStart {
     return undefined;
   }
 
-  /** Closes the connection if the last probe has had no answer for too long, and nothing else was received. */
+  /**
+   * Closes the connection if the last probe has had no answer for too long, and nothing else was
+   * received.
+   */
   #checkSilence(): void {
     // Count checks rather than elapsed time, because no answer is read while the event loop is
     // busy.
@@ -111,7 +122,12 @@ export class LeaseStart {
       this.#asking = false;
       // Stop probing an older server, which doesn't support probes. Keep probing a follower, which
       // may become the leader.
-      if (outcome.type === "answered" && outcome.reply.op !== Op.Released && !isFromFollower(outcome.reply)) this.stop();
+      if (
+        outcome.type === "answered" &&
+        outcome.reply.op !== Op.Released &&
+        !isFromFollower(outcome.reply)
+      )
+        this.stop();
     });
     this.#session.submit(probe);
   }

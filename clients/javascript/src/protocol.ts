@@ -27,7 +27,11 @@ export const Op = {
 
 /** A reply frame. */
 export type Reply =
-  | { readonly op: typeof Op.Granted | typeof Op.GrantedSet; readonly requestId: bigint; readonly token: bigint }
+  | {
+      readonly op: typeof Op.Granted | typeof Op.GrantedSet;
+      readonly requestId: bigint;
+      readonly token: bigint;
+    }
   | {
       readonly op:
         | typeof Op.Busy
@@ -38,7 +42,11 @@ export type Reply =
         | typeof Op.TimedOut;
       readonly requestId: bigint;
     }
-  | { readonly op: typeof Op.Moved; readonly requestId: bigint; readonly leader: number | undefined }
+  | {
+      readonly op: typeof Op.Moved;
+      readonly requestId: bigint;
+      readonly leader: number | undefined;
+    }
   | { readonly op: typeof Op.Refused; readonly requestId: bigint; readonly code: number }
   | { readonly op: typeof Op.Leader; readonly leader: number | undefined };
 
@@ -49,7 +57,9 @@ export type VoterCount = 0 | 1 | 3 | 5;
 export class ProtocolError extends Error {}
 
 export function invalidReply(reason: string): ProtocolError {
-  return new ProtocolError(`the server broke the protocol: ${reason}; use a client and a server of the same protocol version`);
+  return new ProtocolError(
+    `the server broke the protocol: ${reason}; use a client and a server of the same protocol version`,
+  );
 }
 
 export const ERROR_NOT_ACTIVE = 3;
@@ -57,7 +67,9 @@ const ERROR_NO_LEADER = 4;
 
 /** Whether the server refused the request only because it grants no locks now. */
 export function isNotServing(reply: Reply): boolean {
-  return reply.op === Op.Refused && (reply.code === ERROR_NOT_ACTIVE || reply.code === ERROR_NO_LEADER);
+  return (
+    reply.op === Op.Refused && (reply.code === ERROR_NOT_ACTIVE || reply.code === ERROR_NO_LEADER)
+  );
 }
 
 /** Whether the reply only means that this node isn't currently serving as the leader. */
@@ -100,7 +112,9 @@ const ERROR_ANSWERS: Readonly<Record<number, readonly RequestKind[]>> = {
 };
 
 /** The kinds of request that each reply other than an error can answer. */
-const ANSWERS: Readonly<Record<Exclude<Reply["op"], typeof Op.Refused | typeof Op.Leader>, readonly RequestKind[]>> = {
+const ANSWERS: Readonly<
+  Record<Exclude<Reply["op"], typeof Op.Refused | typeof Op.Leader>, readonly RequestKind[]>
+> = {
   [Op.Granted]: [Kind.Acquire],
   [Op.GrantedSet]: [Kind.AcquireSet],
   [Op.Released]: [Kind.Release],
@@ -113,20 +127,32 @@ const ANSWERS: Readonly<Record<Exclude<Reply["op"], typeof Op.Refused | typeof O
 };
 
 /** Whether a reply can answer a request of this kind. */
-export function answers(reply: Exclude<Reply, { op: typeof Op.Leader }>, kind: RequestKind): boolean {
+export function answers(
+  reply: Exclude<Reply, { op: typeof Op.Leader }>,
+  kind: RequestKind,
+): boolean {
   const kinds = reply.op === Op.Refused ? (ERROR_ANSWERS[reply.code] ?? []) : ANSWERS[reply.op];
   return kinds.includes(kind);
 }
 
-/** Encodes `Acquire` for one key or `AcquireSet` for a set. The keys must be checked and ascending. */
-export function encodeAcquire(requestId: bigint, waitSeconds: number, leaseSeconds: number, keys: readonly Buffer[]): Buffer {
+/**
+ * Encodes `Acquire` for one key or `AcquireSet` for a set. The keys must be checked and ascending.
+ */
+export function encodeAcquire(
+  requestId: bigint,
+  waitSeconds: number,
+  leaseSeconds: number,
+  keys: readonly Buffer[],
+): Buffer {
   const frame = newFrame(keys.length === 1 ? Kind.Acquire : Kind.AcquireSet, 10, requestId, keys);
   frame[11] = waitSeconds;
   frame[12] = leaseSeconds;
   return frame;
 }
 
-/** Encodes `Release` for one key or `ReleaseSet` for a set. The keys must be checked and ascending. */
+/**
+ * Encodes `Release` for one key or `ReleaseSet` for a set. The keys must be checked and ascending.
+ */
 export function encodeRelease(requestId: bigint, token: bigint, keys: readonly Buffer[]): Buffer {
   const frame = newFrame(keys.length === 1 ? Kind.Release : Kind.ReleaseSet, 16, requestId, keys);
   frame.writeBigUInt64BE(token, 11);
@@ -134,8 +160,8 @@ export function encodeRelease(requestId: bigint, token: bigint, keys: readonly B
 }
 
 /**
- * Encodes the queue position hint for the acquire with the next id: a `Release` whose key begins with a space. The times are
- * microseconds.
+ * Encodes the queue position hint for the acquire with the next id: a `Release` whose key begins
+ * with a space. The times are microseconds.
  */
 export function encodeHint(requestId: bigint, firstSentAt: number, now: number): Buffer {
   const key = Buffer.alloc(9, " ");
@@ -154,7 +180,12 @@ export function encodeRenewal(requestId: bigint, token: bigint, key: Buffer): Bu
 }
 
 /** Encodes header, request id and keys. The caller fills the fields between the id and the keys. */
-function newFrame(kind: RequestKind, fixedSize: number, requestId: bigint, keys: readonly Buffer[]): Buffer {
+function newFrame(
+  kind: RequestKind,
+  fixedSize: number,
+  requestId: bigint,
+  keys: readonly Buffer[],
+): Buffer {
   const single = keys.length === 1;
   let size = HEAD_SIZE + fixedSize + (single ? 0 : 1);
   for (const key of keys) size += key.length + (single ? 0 : 1);
@@ -181,7 +212,9 @@ export class ReplyDecoder {
 
   constructor(readonly voterCount: VoterCount) {}
 
-  /** Passes each complete reply to `take`. Throws {@link ProtocolError} at the first invalid one. */
+  /**
+   * Passes each complete reply to `take`. Throws {@link ProtocolError} at the first invalid one.
+   */
   push(chunk: Buffer, take: (reply: Reply) => void): void {
     const bytes = this.#tail.length === 0 ? chunk : Buffer.concat([this.#tail, chunk]);
     let offset = 0;
@@ -202,12 +235,15 @@ export class ReplyDecoder {
 
     const opcode = bytes[offset]!;
     const op = String.fromCharCode(opcode);
-    const bodySize = opcode <= SEVEN_BIT && Object.hasOwn(BODY_SIZES, op) ? BODY_SIZES[op] : undefined;
+    const bodySize =
+      opcode <= SEVEN_BIT && Object.hasOwn(BODY_SIZES, op) ? BODY_SIZES[op] : undefined;
     if (bodySize === undefined) throw invalidReply(`unknown reply opcode ${opcode}`);
-    if (op === Op.Leader && this.voterCount === 0) throw invalidReply("leader announcement outside cluster mode");
+    if (op === Op.Leader && this.voterCount === 0)
+      throw invalidReply("leader announcement outside cluster mode");
 
     if (bytes.length - offset < HEAD_SIZE) return undefined;
-    if (bytes.readUInt16BE(offset + 1) !== bodySize) throw invalidReply("reply body length does not match the opcode");
+    if (bytes.readUInt16BE(offset + 1) !== bodySize)
+      throw invalidReply("reply body length does not match the opcode");
     return HEAD_SIZE + bodySize;
   }
 

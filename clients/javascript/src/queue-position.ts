@@ -6,7 +6,9 @@ export interface QueuePosition {
   firstSentAt: number;
 }
 
-/** The monotonic clock in microseconds. No two calls of a broker get the same time, and none gets 0. */
+/**
+ * The monotonic clock in microseconds. No two calls of a broker get the same time, and none gets 0.
+ */
 export class EnqueueClock {
   #last = 0;
 

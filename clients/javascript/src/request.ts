@@ -94,7 +94,13 @@ export function acquireRequest(
     return encodeAcquire(request.id, wait, leaseSeconds, keys);
   };
 
-  return new Request(keys.length === 1 ? Kind.Acquire : Kind.AcquireSet, encode, listener, undefined, position);
+  return new Request(
+    keys.length === 1 ? Kind.Acquire : Kind.AcquireSet,
+    encode,
+    listener,
+    undefined,
+    position,
+  );
 }
 
 /**
@@ -111,18 +117,36 @@ export function hintRequest(firstSentAt: number, now: number): Request {
 }
 
 /** Creates a release. */
-export function releaseRequest(keys: readonly Buffer[], token: bigint, listener: (outcome: Outcome) => void): Request {
-  return new Request(keys.length === 1 ? Kind.Release : Kind.ReleaseSet, ({ id }) => encodeRelease(id, token, keys), listener);
+export function releaseRequest(
+  keys: readonly Buffer[],
+  token: bigint,
+  listener: (outcome: Outcome) => void,
+): Request {
+  return new Request(
+    keys.length === 1 ? Kind.Release : Kind.ReleaseSet,
+    ({ id }) => encodeRelease(id, token, keys),
+    listener,
+  );
 }
 
 /** Creates a renewal of the lease. `key` is the first key of the lock. */
-export function renewalRequest(key: Buffer, token: bigint, role: RenewalRole, listener: (outcome: Outcome) => void): Request {
+export function renewalRequest(
+  key: Buffer,
+  token: bigint,
+  role: RenewalRole,
+  listener: (outcome: Outcome) => void,
+): Request {
   return new Request(Kind.ReleaseSet, ({ id }) => encodeRenewal(id, token, key), listener, role);
 }
 
 /** Creates the withdrawal of an acquire that was sent. Protocol, "Withdraw". */
 export function withdrawalRequest(acquire: Request, listener: (outcome: Outcome) => void): Request {
-  return new Request(Kind.Release, ({ id }) => encodeWithdrawal(id, acquire), listener, "withdrawal");
+  return new Request(
+    Kind.Release,
+    ({ id }) => encodeWithdrawal(id, acquire),
+    listener,
+    "withdrawal",
+  );
 }
 
 /**
@@ -130,7 +154,12 @@ export function withdrawalRequest(acquire: Request, listener: (outcome: Outcome)
  * shows that unanswered acquires were still waiting.
  */
 export function probeRequest(listener: (outcome: Outcome) => void): Request {
-  return new Request(Kind.Release, (request) => encodeWithdrawal(request.id, request), listener, "probe");
+  return new Request(
+    Kind.Release,
+    (request) => encodeWithdrawal(request.id, request),
+    listener,
+    "probe",
+  );
 }
 
 function encodeWithdrawal(id: bigint, { id: withdrawnId, session }: Request): Buffer {

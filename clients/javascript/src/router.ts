@@ -1,4 +1,5 @@
-// Chooses a session for each request. It stays with one connection for as long as it can, so that calls keep their order.
+// Chooses a session for each request. It stays with one connection for as long as it can, so that
+// calls keep their order.
 
 import { Connection } from "./connection.js";
 import { NotConnectedError, unauthorized, type TicketingError } from "./errors.js";
@@ -55,8 +56,12 @@ export class Router implements SessionOwner {
     this.clientName = config.clientName;
     this.#tokenHasColon = config.token.includes(":");
 
-    const expected: Expected = fingerprint === undefined ? { mode: "single" } : { mode: "cluster", voterCount, fingerprint };
-    const targets = voterCount === 0 ? Array.from({ length: SINGLE_CONNECTION_COUNT }, () => endpoints[0]!) : endpoints;
+    const expected: Expected =
+      fingerprint === undefined ? { mode: "single" } : { mode: "cluster", voterCount, fingerprint };
+    const targets =
+      voterCount === 0
+        ? Array.from({ length: SINGLE_CONNECTION_COUNT }, () => endpoints[0]!)
+        : endpoints;
     for (const endpoint of targets) this.#connections.push(this.#open(config, endpoint, expected));
   }
 
@@ -86,7 +91,9 @@ export class Router implements SessionOwner {
     return ++this.#turnCount;
   }
 
-  /** Lets the caller make an attempt when a connection becomes usable, or all are closed for good. */
+  /**
+   * Lets the caller make an attempt when a connection becomes usable, or all are closed for good.
+   */
   wait(caller: Caller): void {
     this.#waiting.add(caller);
   }
@@ -102,7 +109,9 @@ export class Router implements SessionOwner {
   /** Returns the error of a call that found no usable connection. */
   unreachable(): TicketingError {
     if (this.refused) return unauthorized(this.#tokenHasColon);
-    const troubles = new Set(this.#connections.map(({ address, trouble }) => `${address}: ${trouble}`));
+    const troubles = new Set(
+      this.#connections.map(({ address, trouble }) => `${address}: ${trouble}`),
+    );
     return new NotConnectedError(`no server could be reached: ${[...troubles].join("; ")}`);
   }
 
@@ -164,7 +173,8 @@ export class Router implements SessionOwner {
   /** Stops preferring this connection, so that requests move on to the next one. */
   #leave(connection: Connection | undefined): void {
     if (this.#slots.owner(this.#leaderSlot) === connection) this.#leaderSlot = undefined;
-    if (this.#connections[this.#current] === connection) this.#current = (this.#current + 1) % this.#connections.length;
+    if (this.#connections[this.#current] === connection)
+      this.#current = (this.#current + 1) % this.#connections.length;
   }
 
   #resumeWaiting(): void {
@@ -190,7 +200,8 @@ export class Router implements SessionOwner {
       },
       onDisconnected: (connection, reason) => {
         this.#leave(connection);
-        if (listener !== undefined) void tell(() => listener.disconnected?.({ address, reason }), NO_CALL);
+        if (listener !== undefined)
+          void tell(() => listener.disconnected?.({ address, reason }), NO_CALL);
       },
       onVerdict: (refused) => {
         this.refused = refused;

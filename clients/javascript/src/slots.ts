@@ -24,7 +24,8 @@ export class Slots {
    */
   claim(connection: Connection, slot: number): void {
     this.#greeted.add(connection);
-    for (const [former, owner] of this.#owners) if (owner === connection) this.#owners.delete(former);
+    for (const [former, owner] of this.#owners)
+      if (owner === connection) this.#owners.delete(former);
 
     const other = this.#owners.get(slot);
     if (other?.session !== undefined) {
@@ -43,16 +44,21 @@ export class Slots {
     if (owner?.session !== undefined) return;
     owner?.endBackOff();
     const owners = new Set(this.#owners.values());
-    for (const connection of this.#connections) if (!owners.has(connection)) connection.endBackOff();
+    for (const connection of this.#connections)
+      if (!owners.has(connection)) connection.endBackOff();
   }
 
   /** Says why the leader cannot be reached, if no usable connection has its slot. */
   whyUnreachable(slot: number): string | undefined {
     const atPosition = this.#connections[slot]!;
-    const known = this.#owners.get(slot) ?? (this.#greeted.has(atPosition) ? undefined : atPosition);
+    const known =
+      this.#owners.get(slot) ?? (this.#greeted.has(atPosition) ? undefined : atPosition);
     if (known?.session !== undefined) return undefined;
 
-    const candidates = known === undefined ? this.#connections.filter(({ session }) => session === undefined) : [known];
+    const candidates =
+      known === undefined
+        ? this.#connections.filter(({ session }) => session === undefined)
+        : [known];
     const addresses = candidates.map(({ address }) => address).join(" or ");
     return `the leader (slot ${slot}) at ${addresses} cannot be reached: ${candidates.map(({ trouble }) => trouble).join("; ")}`;
   }

@@ -6,7 +6,11 @@ import { startTimer } from "./timers.js";
 /** Waits for an event. Rejects if the socket fails or closes, or after `ms`. */
 export function waitFor(socket: Socket, event: string, ms: number): Promise<void> {
   return new Promise((resolve, reject) => {
-    const cancelLimit = startTimer(() => socket.destroy(new Error(`no ${event} within ${ms / 1000} s`)), ms, true);
+    const cancelLimit = startTimer(
+      () => socket.destroy(new Error(`no ${event} within ${ms / 1000} s`)),
+      ms,
+      true,
+    );
     const settle = (action: () => void): void => {
       cancelLimit();
       socket.removeListener(event, onEvent);
@@ -31,7 +35,8 @@ export function readExactly(socket: Socket, size: number): Promise<Buffer> {
       socket.removeListener("close", fail);
       action();
     };
-    const fail = (): void => settle(() => reject(socket.errored ?? new Error("closed during the handshake")));
+    const fail = (): void =>
+      settle(() => reject(socket.errored ?? new Error("closed during the handshake")));
 
     const attempt = (): void => {
       const bytes = socket.read(size) as Buffer | null;

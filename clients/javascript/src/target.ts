@@ -5,7 +5,14 @@ import { PORT_DEFAULT } from "./limits.js";
 import { checkUrlOptions, isLoopback, type BrokerOptions, type UrlOptions } from "./options.js";
 import { cleaned } from "./pasted.js";
 import { readToken } from "./token-file.js";
-import { checkSize, invalidInput, parseFingerprint, parseHosts, parseUrl, type Target } from "./url.js";
+import {
+  checkSize,
+  invalidInput,
+  parseFingerprint,
+  parseHosts,
+  parseUrl,
+  type Target,
+} from "./url.js";
 
 export type Environment = Readonly<Record<string, string | undefined>>;
 
@@ -24,7 +31,8 @@ const VARIABLES = {
 } as const;
 
 export function targetOfUrl(url: string): Target {
-  if (typeof url !== "string") throw new InvalidInputError('the URL is a string, such as "ticketing://127.0.0.1"');
+  if (typeof url !== "string")
+    throw new InvalidInputError('the URL is a string, such as "ticketing://127.0.0.1"');
   return complete(parseUrl(url, "URL"), "URL");
 }
 
@@ -34,7 +42,10 @@ export function targetOfEnvironment(environment: Environment): Target {
   const given = readVariables(environment);
 
   const name = url === undefined ? undefined : contradiction(url, given);
-  if (name !== undefined) throw new InvalidInputError(`${VARIABLES[name]} contradicts ${URL_VARIABLE}; remove one of them`);
+  if (name !== undefined)
+    throw new InvalidInputError(
+      `${VARIABLES[name]} contradicts ${URL_VARIABLE}; remove one of them`,
+    );
 
   const target: Target = {
     addresses: url?.addresses ?? given.addresses ?? [`127.0.0.1:${PORT_DEFAULT}`],
@@ -47,7 +58,10 @@ export function targetOfEnvironment(environment: Environment): Target {
   };
 
   if (target.tls === "off" && target.serverName !== undefined) {
-    throw invalidInput(VARIABLES.serverName, `it needs TLS; set ${VARIABLES.tls} or ${VARIABLES.ca}, or remove it`);
+    throw invalidInput(
+      VARIABLES.serverName,
+      `it needs TLS; set ${VARIABLES.tls} or ${VARIABLES.ca}, or remove it`,
+    );
   }
   return complete(target, url === undefined ? VARIABLES.addresses : URL_VARIABLE);
 }
@@ -70,10 +84,16 @@ export function brokerOptions(target: Target, options: UrlOptions): BrokerOption
 function complete(target: Target, source: string): Target {
   const isCluster = target.addresses.length > 1;
   if (isCluster && target.fingerprint === undefined) {
-    throw invalidInput(source, "a cluster needs a fingerprint; give the one that `ticketing-server cluster new` printed");
+    throw invalidInput(
+      source,
+      "a cluster needs a fingerprint; give the one that `ticketing-server cluster new` printed",
+    );
   }
   if (!isCluster && target.fingerprint !== undefined) {
-    throw invalidInput(source, "a single server has no fingerprint; remove it, or give the hosts of all nodes");
+    throw invalidInput(
+      source,
+      "a single server has no fingerprint; remove it, or give the hosts of all nodes",
+    );
   }
 
   const hosts = target.addresses.map((address) => address.replace(/^\[|\]?:\d+$/g, ""));
@@ -108,7 +128,9 @@ function readVariables(environment: Environment): Variables {
 
   const refuseBoth = (one: keyof Target, other: keyof Target): void => {
     if (given[one] === undefined || given[other] === undefined) return;
-    throw new InvalidInputError(`${VARIABLES[one]} and ${VARIABLES[other]} are both set; remove one of them`);
+    throw new InvalidInputError(
+      `${VARIABLES[one]} and ${VARIABLES[other]} are both set; remove one of them`,
+    );
   };
   refuseBoth("token", "tokenFile");
   refuseBoth("tls", "ca");
@@ -116,7 +138,11 @@ function readVariables(environment: Environment): Variables {
   return given;
 }
 
-function variable(environment: Environment, name: string, clean = (text: string): string => text): string | undefined {
+function variable(
+  environment: Environment,
+  name: string,
+  clean = (text: string): string => text,
+): string | undefined {
   const text = environment[name];
   checkSize(text ?? "", name);
 
@@ -131,19 +157,24 @@ function variable(environment: Environment, name: string, clean = (text: string)
 
 /** Returns a setting whose variable contradicts the URL. */
 function contradiction(url: Target, given: Variables): keyof Target | undefined {
-  const differs = (name: keyof Target): boolean => url[name] !== undefined && url[name] !== given[name];
+  const differs = (name: keyof Target): boolean =>
+    url[name] !== undefined && url[name] !== given[name];
   const sorted = (addresses: readonly string[] = []): string => [...addresses].sort().join();
   const bare = (token = ""): string => token.replace(/\r\n$|[\r\n]$/, "");
 
   const conflicts: Record<keyof Target, boolean> = {
     addresses: sorted(url.addresses) !== sorted(given.addresses),
     fingerprint: differs("fingerprint"),
-    token: url.tokenFile !== undefined || (url.token !== undefined && bare(url.token) !== bare(given.token)),
+    token:
+      url.tokenFile !== undefined ||
+      (url.token !== undefined && bare(url.token) !== bare(given.token)),
     tokenFile: url.token !== undefined || differs("tokenFile"),
     tls: url.ca !== undefined || differs("tls"),
     ca: url.tls === "off" || differs("ca"),
     serverName: url.tls === "off" || differs("serverName"),
   };
 
-  return (Object.keys(conflicts) as (keyof Target)[]).find((name) => given[name] !== undefined && conflicts[name]);
+  return (Object.keys(conflicts) as (keyof Target)[]).find(
+    (name) => given[name] !== undefined && conflicts[name],
+  );
 }

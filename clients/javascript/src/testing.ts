@@ -49,7 +49,10 @@ export interface TestServer extends AsyncDisposable {
  */
 export async function startServer(options: TestServerOptions = {}): Promise<TestServer> {
   const flags = checkedFlags(options);
-  const { program, remedy } = options.program === undefined ? await findProgram() : { program: options.program, remedy: REMEDY };
+  const { program, remedy } =
+    options.program === undefined
+      ? await findProgram()
+      : { program: options.program, remedy: REMEDY };
   const dev = new DevProcess(program, flags);
   const url = await dev.ready(remedy);
 
@@ -73,20 +76,32 @@ export async function startServer(options: TestServerOptions = {}): Promise<Test
   };
 
   // Node.js has the symbol from 18.18.
-  return (typeof Symbol.asyncDispose === "symbol" ? { ...server, [Symbol.asyncDispose]: stop } : server) as TestServer;
+  return (
+    typeof Symbol.asyncDispose === "symbol" ? { ...server, [Symbol.asyncDispose]: stop } : server
+  ) as TestServer;
 }
 
 function checkedFlags(options: TestServerOptions): string[] {
-  checkObject(options, { nodes: true, tls: true, longHolds: true, program: true }, "give options, such as { nodes: 3 }");
+  checkObject(
+    options,
+    { nodes: true, tls: true, longHolds: true, program: true },
+    "give options, such as { nodes: 3 }",
+  );
   const { nodes = 1, tls = false, longHolds = false, program = SERVER } = options;
 
-  if (![1, 3, 5].includes(nodes)) throw new InvalidInputError("nodes is 1 for a single server, or 3 or 5 for a cluster");
+  if (![1, 3, 5].includes(nodes))
+    throw new InvalidInputError("nodes is 1 for a single server, or 3 or 5 for a cluster");
   if (typeof tls !== "boolean" || typeof longHolds !== "boolean") {
     throw new InvalidInputError("tls and longHolds are true or false");
   }
-  if (typeof program !== "string" || program === "") throw new InvalidInputError(`program is the path of ${SERVER}`);
+  if (typeof program !== "string" || program === "")
+    throw new InvalidInputError(`program is the path of ${SERVER}`);
 
-  return [...(nodes > 1 ? ["--nodes", String(nodes)] : []), ...(tls ? ["--tls"] : []), ...(longHolds ? ["--long-holds"] : [])];
+  return [
+    ...(nodes > 1 ? ["--nodes", String(nodes)] : []),
+    ...(tls ? ["--tls"] : []),
+    ...(longHolds ? ["--long-holds"] : []),
+  ];
 }
 
 interface ServerPackage {

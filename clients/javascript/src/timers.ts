@@ -1,4 +1,5 @@
-// Timers that run in real time, as the server does, even while a test runner fakes those of the program.
+// Timers that run in real time, as the server does, even while a test runner fakes those of the
+// program.
 
 import { Socket } from "node:net";
 import timers from "node:timers";
@@ -51,7 +52,9 @@ const unfakeable: Timers = {
 };
 
 /** Whether the captured timers are real. Fakes are recognised by their different function names. */
-const areReal = Object.entries({ setTimeout, clearTimeout, setImmediate }).every(([name, found]) => found.name === name);
+const areReal = Object.entries({ setTimeout, clearTimeout, setImmediate }).every(
+  ([name, found]) => found.name === name,
+);
 
 export const { startTimer, soon } = areReal ? plain : unfakeable;
 

@@ -30,7 +30,10 @@ const PARAMETERS = ["fingerprint", "token_file", "ca", "server_name"];
 /** Rejects a URL or environment variable that is too long to be valid. */
 export function checkSize(text: string, source: string): void {
   if (text.length <= SETTING_SIZE_BYTES_MAX) return;
-  throw invalidInput(source, `it is longer than ${SETTING_SIZE_BYTES_MAX} bytes; check where its value comes from`);
+  throw invalidInput(
+    source,
+    `it is longer than ${SETTING_SIZE_BYTES_MAX} bytes; check where its value comes from`,
+  );
 }
 
 /**
@@ -43,24 +46,32 @@ export function parseUrl(given: string, source: string): Target {
   try {
     return parseCleanedUrl(url, source);
   } catch (error) {
-    throw error instanceof InvalidInputError ? new InvalidInputError(error.message + strayHint(url)) : error;
+    throw error instanceof InvalidInputError
+      ? new InvalidInputError(error.message + strayHint(url))
+      : error;
   }
 }
 
 function parseCleanedUrl(url: string, source: string): Target {
   const scheme = /^ticketing(s?):\/\//i.exec(url);
-  if (scheme === null) throw invalidInput(source, "it must begin with ticketing://, or with ticketings:// for TLS");
+  if (scheme === null)
+    throw invalidInput(source, "it must begin with ticketing://, or with ticketings:// for TLS");
   if (url.includes("#")) throw invalidInput(source, "it has a #; write it as %23");
   if (/[ \p{Control}]/u.test(url)) {
-    throw invalidInput(source, "it has a space or a control character; remove it, or write it as %20 and so on");
+    throw invalidInput(
+      source,
+      "it has a space or a control character; remove it, or write it as %20 and so on",
+    );
   }
 
   const [location, query = ""] = cut(url.slice(scheme[0].length), "?");
   const [authority, path = ""] = cut(location, "/");
-  if (path !== "") throw invalidInput(source, "it has a path; remove it, or write a / in the token as %2F");
+  if (path !== "")
+    throw invalidInput(source, "it has a path; remove it, or write a / in the token as %2F");
 
   const at = authority.lastIndexOf("@");
-  if (at === 0) throw invalidInput(source, "the token before the @ is empty; give it, or remove the @");
+  if (at === 0)
+    throw invalidInput(source, "the token before the @ is empty; give it, or remove the @");
   const token = at < 0 ? undefined : decoded(authority.slice(0, at), source, "the token");
   const addresses = parseHosts(authority.slice(at + 1), source);
 
@@ -74,28 +85,47 @@ function parseCleanedUrl(url: string, source: string): Target {
   });
 
   if (serverName !== undefined && (serverName === "" || hasBlank(serverName))) {
-    throw invalidInput(source, "server_name is empty or has a blank; give a name that the server's certificate has");
+    throw invalidInput(
+      source,
+      "server_name is empty or has a blank; give a name that the server's certificate has",
+    );
   }
   if (tls === "off" && (ca ?? serverName) !== undefined) {
     throw invalidInput(source, "ca and server_name need TLS; begin the URL with ticketings://");
   }
-  if (token !== undefined && tokenFile !== undefined) throw invalidInput(source, "it has a token and token_file; give only one");
+  if (token !== undefined && tokenFile !== undefined)
+    throw invalidInput(source, "it has a token and token_file; give only one");
 
-  return { addresses, tls, fingerprint: parseFingerprint(fingerprint, source), token, tokenFile, ca, serverName };
+  return {
+    addresses,
+    tls,
+    fingerprint: parseFingerprint(fingerprint, source),
+    token,
+    tokenFile,
+    ca,
+    serverName,
+  };
 }
 
 /** Returns the addresses, each with its port. */
 export function parseHosts(hosts: string, source: string): string[] {
-  if (hosts.includes(";")) throw invalidInput(source, "it has a ; between hosts; separate them with a comma");
+  if (hosts.includes(";"))
+    throw invalidInput(source, "it has a ; between hosts; separate them with a comma");
   const addresses = hosts.split(",").map((host) => parseHost(withoutOuterBlanks(host), source));
   if ([1, 3, 5].includes(addresses.length)) return addresses;
-  throw invalidInput(source, `it has ${addresses.length} hosts; give 1 for a single server, or all 3 or 5 of a cluster`);
+  throw invalidInput(
+    source,
+    `it has ${addresses.length} hosts; give 1 for a single server, or all 3 or 5 of a cluster`,
+  );
 }
 
 /** Validates a fingerprint, and returns it in lower case. */
 export function parseFingerprint(digits: string | undefined, source: string): string | undefined {
   if (digits === undefined || /^[0-9a-f]{64}$/i.test(digits)) return digits?.toLowerCase();
-  throw invalidInput(source, "the fingerprint must be 64 hexadecimal digits, as the server prints it");
+  throw invalidInput(
+    source,
+    "the fingerprint must be 64 hexadecimal digits, as the server prints it",
+  );
 }
 
 export function invalidInput(source: string, text: string): InvalidInputError {
@@ -104,13 +134,20 @@ export function invalidInput(source: string, text: string): InvalidInputError {
 
 function parseHost(text: string, source: string): string {
   const bracketed = /^(\[([0-9a-f:.]+)\])(?::(.*))?$/is.exec(text);
-  const [host, port = String(PORT_DEFAULT)] = bracketed === null ? cut(text, ":") : [bracketed[1]!, bracketed[3]];
+  const [host, port = String(PORT_DEFAULT)] =
+    bracketed === null ? cut(text, ":") : [bracketed[1]!, bracketed[3]];
 
   if (bracketed === null ? /[[\]]/.test(text) || port.includes(":") : isIP(bracketed[2]!) !== 6) {
-    throw invalidInput(source, `a host is invalid; put an IPv6 address in brackets, and nothing else: [::1]:${PORT_DEFAULT}`);
+    throw invalidInput(
+      source,
+      `a host is invalid; put an IPv6 address in brackets, and nothing else: [::1]:${PORT_DEFAULT}`,
+    );
   }
   if (bracketed === null && !/^[\w.-]+$/.test(host)) {
-    throw invalidInput(source, "a host is missing or invalid; write it with letters, digits, '.', '-' and '_'");
+    throw invalidInput(
+      source,
+      "a host is missing or invalid; write it with letters, digits, '.', '-' and '_'",
+    );
   }
   if (!/^\d+$/.test(port) || Number(port) < 1 || Number(port) > PORT_MAX) {
     throw invalidInput(source, `a port is invalid; give a number from 1 to ${PORT_MAX}`);
@@ -124,7 +161,10 @@ function parseQuery(query: string, source: string): Map<string, string> {
   for (const pair of query === "" ? [] : query.split("&")) {
     const [name, value = ""] = cut(pair, "=");
     if (!PARAMETERS.includes(name)) {
-      throw invalidInput(source, `a parameter is unknown; use ${PARAMETERS.join(", ")}; a token stands before @, with %3F for ?`);
+      throw invalidInput(
+        source,
+        `a parameter is unknown; use ${PARAMETERS.join(", ")}; a token stands before @, with %3F for ?`,
+      );
     }
     if (parameters.has(name)) throw invalidInput(source, `${name} stands twice; give it once`);
     if (value === "") throw invalidInput(source, `${name} is empty; give its value, or remove it`);
@@ -138,7 +178,8 @@ function decoded(text: string, source: string, part: string): string {
   if (/%(?![0-9a-f]{2})/i.test(text))
     throw invalidInput(source, `${part} has a % without two hexadecimal digits; write a % as %25`);
 
-  const invalid = (): Error => invalidInput(source, `${part} is not UTF-8 without a zero; correct its escapes`);
+  const invalid = (): Error =>
+    invalidInput(source, `${part} is not UTF-8 without a zero; correct its escapes`);
   if (/%00|\p{Surrogate}/u.test(text)) throw invalid();
   try {
     return decodeURIComponent(text);

@@ -27,7 +27,10 @@ export class WaitWarning {
 
   get isDue(): boolean {
     const time = now();
-    return time - this.#since >= NOT_QUEUED_WARNING_MS && time - (warnedAt.get(this.#broker) ?? -Infinity) >= WARNING_PAUSE_MS;
+    return (
+      time - this.#since >= NOT_QUEUED_WARNING_MS &&
+      time - (warnedAt.get(this.#broker) ?? -Infinity) >= WARNING_PAUSE_MS
+    );
   }
 
   emit(cause: Error): void {
@@ -39,6 +42,8 @@ export class WaitWarning {
     const line = `${state}: ${escaped(cause.message.replaceAll("\n", ""))}`;
 
     // Node.js calls the program's handlers in a later tick, so they cannot interrupt the caller.
-    NO_CALL.runInAsyncScope(() => process.emitWarning(line, { type: "TicketingWarning", code: "TICKETING_WAIT_NOT_TAKEN" }));
+    NO_CALL.runInAsyncScope(() =>
+      process.emitWarning(line, { type: "TicketingWarning", code: "TICKETING_WAIT_NOT_TAKEN" }),
+    );
   }
 }

@@ -1,3 +1,4 @@
-// A run coordinator for node-cron on the Ticketing lock server. Its code is in the client, which a git URL can install.
+// A run coordinator for node-cron on the Ticketing lock server. Its code is in the client, which a
+// git URL can install.
 
 export { lockKey, TicketingCoordinator, type CoordinatorOptions } from "ticketing-client/node-cron";

@@ -30,7 +30,10 @@ export function watched(ticket: Ticket, logger: Logger, whyEnded?: () => string 
     logger.error(`ticketing: ${message}: key ${keys}, token ${String(ticket.token)}`);
   };
 
-  const onEnd = (): void => log(whyEnded?.() ?? "the hold is lost or has reached its bound, so another host may run the job");
+  const onEnd = (): void =>
+    log(
+      whyEnded?.() ?? "the hold is lost or has reached its bound, so another host may run the job",
+    );
   const { signal } = ticket;
   if (signal.aborted) onEnd();
   else signal.addEventListener("abort", onEnd);
@@ -43,7 +46,8 @@ export function watched(ticket: Ticket, logger: Logger, whyEnded?: () => string 
 
     const outcome = await ticket.release().catch((error: unknown) => error as TicketingError);
     if (hasEnded) return "lost";
-    if (outcome === "released" || (outcome === "not-held" && ticket.wasReleaseRepeated)) return "released";
+    if (outcome === "released" || (outcome === "not-held" && ticket.wasReleaseRepeated))
+      return "released";
 
     log(`the release has failed (${String(outcome)})`);
     return outcome === "not-held" ? "lost" : outcome;

@@ -18,7 +18,9 @@ const HEAD_SIZE_BYTES_MAX = 59;
 export function lockKey(prefix: string, name: string): string {
   const key = (prefix + name).replace(/[ \n\r%#]/g, (character) => encodeURIComponent(character));
   if (key === "" || /\p{Surrogate}/u.test(key)) {
-    throw new InvalidInputError(`lock name ${JSON.stringify(prefix + name)}: it must be valid Unicode and not empty`);
+    throw new InvalidInputError(
+      `lock name ${JSON.stringify(prefix + name)}: it must be valid Unicode and not empty`,
+    );
   }
 
   if (Buffer.byteLength(key) <= KEY_SIZE_BYTES_MAX) return key;
@@ -34,6 +36,7 @@ export function lockKey(prefix: string, name: string): string {
  * @throws InvalidInputError if the name is empty or not valid Unicode.
  */
 export function keyForName(name: string): string {
-  if (typeof name !== "string") throw new InvalidInputError(`lock name of type ${typeof name}: it must be a string`);
+  if (typeof name !== "string")
+    throw new InvalidInputError(`lock name of type ${typeof name}: it must be a string`);
   return lockKey("", name);
 }

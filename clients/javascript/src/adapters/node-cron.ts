@@ -41,10 +41,20 @@ export class TicketingCoordinator implements RunCoordinator {
 
   /** @throws InvalidInputError if an option is invalid. */
   constructor(broker: Broker, options: CoordinatorOptions) {
-    const { holdMax, lease = LEASE_SECONDS_DEFAULT, prefix = "", logger = console, ...rest } = { ...options };
+    const {
+      holdMax,
+      lease = LEASE_SECONDS_DEFAULT,
+      prefix = "",
+      logger = console,
+      ...rest
+    } = { ...options };
     const [unknown] = Object.keys(rest);
-    if (unknown !== undefined) throw new InvalidInputError(`unknown option "${unknown}": use holdMax, lease, prefix or logger`);
-    if (holdMax === undefined) throw new InvalidInputError("holdMax is missing: give the longest time of one run (seconds)");
+    if (unknown !== undefined)
+      throw new InvalidInputError(
+        `unknown option "${unknown}": use holdMax, lease, prefix or logger`,
+      );
+    if (holdMax === undefined)
+      throw new InvalidInputError("holdMax is missing: give the longest time of one run (seconds)");
 
     this.#runs = new Runs(broker, { lease, holdMax }, logger);
     this.#prefix = prefix;
@@ -59,7 +69,9 @@ export class TicketingCoordinator implements RunCoordinator {
    */
   async shouldRun(name: string, ttlMs: number): Promise<boolean> {
     if (!(ttlMs > 0 && ttlMs <= MINIMUM_MS_MAX)) {
-      throw new InvalidInputError(`distributedLease ${ttlMs}: it must be above 0 and at most ${MINIMUM_MS_MAX} (milliseconds)`);
+      throw new InvalidInputError(
+        `distributedLease ${ttlMs}: it must be above 0 and at most ${MINIMUM_MS_MAX} (milliseconds)`,
+      );
     }
 
     // A run that has lost its lock may still be working in this process.
@@ -77,12 +89,17 @@ export class TicketingCoordinator implements RunCoordinator {
   }
 
   /**
-   * Returns a task that gives `work` the ticket of its run, with the fencing token and a signal that aborts when the hold
-   * ends. The task fails with `LeaseEndedError` if that happens before the work has returned.
+   * Returns a task that gives `work` the ticket of its run, with the fencing token and a signal
+   * that aborts when the hold ends. The task fails with `LeaseEndedError` if that happens before
+   * the work has returned.
    */
-  task<T>(work: (ticket: Ticket, context: TaskContext) => Promise<T> | T): (context: TaskContext) => Promise<T> {
+  task<T>(
+    work: (ticket: Ticket, context: TaskContext) => Promise<T> | T,
+  ): (context: TaskContext) => Promise<T> {
     return async (context) => {
-      const ticket = this.#running.get(`${context.task?.name ?? ""}:${context.date.toISOString()}`)?.ticket;
+      const ticket = this.#running.get(
+        `${context.task?.name ?? ""}:${context.date.toISOString()}`,
+      )?.ticket;
       if (ticket === undefined) {
         throw new InvalidInputError(
           "the task has no lock; schedule it with distributed: true and this coordinator, and do not call execute()",

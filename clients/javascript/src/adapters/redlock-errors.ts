@@ -1,4 +1,5 @@
-// The results and errors that programs know from redlock. The broker counts as the only member of the quorum.
+// The results and errors that programs know from redlock. The broker counts as the only member of
+// the quorum.
 
 import type { Broker } from "../broker.js";
 

@@ -58,11 +58,20 @@ export function runOnce<Arguments extends unknown[], T>(
 ): (...rest: Arguments) => Promise<T | undefined> {
   const names = { holdMin: true, lease: true, holdMax: true, prefix: true, logger: true } as const;
   checkObject(options, names, "runOnce needs options, such as { holdMin: 30 }");
-  const { holdMin, lease = LEASE_SECONDS_DEFAULT, holdMax, prefix = "", logger = console } = options;
+  const {
+    holdMin,
+    lease = LEASE_SECONDS_DEFAULT,
+    holdMax,
+    prefix = "",
+    logger = console,
+  } = options;
   if (typeof holdMin !== "number" || !(holdMin > 0 && holdMin <= HOLD_MIN_SECONDS_MAX)) {
-    throw new InvalidInputError(`holdMin ${holdMin}: it must be a number above 0 and at most ${HOLD_MIN_SECONDS_MAX} (seconds)`);
+    throw new InvalidInputError(
+      `holdMin ${holdMin}: it must be a number above 0 and at most ${HOLD_MIN_SECONDS_MAX} (seconds)`,
+    );
   }
-  if (typeof job !== "function") throw new InvalidInputError("the job is a function, which gets the ticket");
+  if (typeof job !== "function")
+    throw new InvalidInputError("the job is a function, which gets the ticket");
 
   const key = lockKey(prefix, name);
   const runs = new Runs(broker, { lease, holdMax }, logger);

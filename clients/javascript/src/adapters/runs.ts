@@ -63,7 +63,9 @@ export class Runs {
     const isLong = seconds > LEASE_SECONDS_MAX;
     // `holdMax` extends past the planned release, so that the marker's normal end isn't logged as a
     // lost lock.
-    const times = isLong ? { lease: LEASE_SECONDS_MAX, holdMax: seconds + LEASE_SECONDS_MAX } : { lease: seconds };
+    const times = isLong
+      ? { lease: LEASE_SECONDS_MAX, holdMax: seconds + LEASE_SECONDS_MAX }
+      : { lease: seconds };
 
     const marker = await this.#try(key + MARKER_SUFFIX, times, ms);
     if (marker === undefined) return false;
@@ -74,7 +76,11 @@ export class Runs {
   }
 
   async #try(key: string, times: Times, minimumMs: number): Promise<Ticket | undefined> {
-    const options: AdapterOptions = { wait: 0, ...times, [TURN_MS]: Math.min(minimumMs * TURN_MINIMUM_FRACTION, TURN_MS_MAX) };
+    const options: AdapterOptions = {
+      wait: 0,
+      ...times,
+      [TURN_MS]: Math.min(minimumMs * TURN_MINIMUM_FRACTION, TURN_MS_MAX),
+    };
     try {
       return await this.#broker.acquire(key, options);
     } catch (error) {
@@ -88,7 +94,10 @@ export function checkHeld(ticket: Ticket): void {
   if (ticket.remainingMs === 0) throw new LeaseEndedError();
 }
 
-/** Refuses a job's result whose work begins only when the caller consumes it, because the lock is released by then. */
+/**
+ * Refuses a job's result whose work begins only when the caller consumes it, because the lock is
+ * released by then.
+ */
 export function checkFinished(result: unknown): void {
   if (/^\[object (Async)?Generator\]$/.test(Object.prototype.toString.call(result))) {
     throw new InvalidInputError(
