@@ -69,8 +69,9 @@ export class Connection {
   /** Why the connection is not usable. */
   get trouble(): string {
     const before = this.#lastFailure === undefined ? "" : ` (before: ${this.#lastFailure})`;
-    if (this.#lookingUp)
+    if (this.#lookingUp) {
       return `the name ${this.#config.endpoint.host} is still being looked up${before}`;
+    }
 
     const state = this.#awaitsFirstByte ? `no hello yet: ${NO_HELLO_HINT}` : "no answer yet";
     if (this.#lastFailure === undefined) return `${state}; ${STILL_CONNECTING_HINT}`;

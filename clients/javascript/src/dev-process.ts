@@ -65,17 +65,19 @@ export class DevProcess {
     if (typeof first === "string" && first.startsWith(URL_PREFIX)) {
       // A forgotten server must not keep the test process alive. The server stops when that process
       // exits, because its standard input closes.
-      for (const handle of [child, child.stdin, child.stdout, child.stderr])
+      for (const handle of [child, child.stdin, child.stdout, child.stderr]) {
         (handle as { unref?(): unknown }).unref?.();
+      }
       return first.slice(URL_PREFIX.length).trim();
     }
 
     await this.stop();
     const cause = this.#startError;
-    if (cause !== undefined)
+    if (cause !== undefined) {
       throw new Error(`${child.spawnfile} cannot be started (${cause.message}); ${remedy}`, {
         cause,
       });
+    }
     const reason =
       typeof first === "string" ? `printed another first line than ${URL_PREFIX}` : first.reason;
     throw new Error(`\`${child.spawnfile} dev\` ${reason}; its standard error:\n${this.#errors}`);

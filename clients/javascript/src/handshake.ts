@@ -43,8 +43,9 @@ export function proofFor(hello: Buffer, expected: Expected, token: Buffer): Buff
     );
   }
 
-  if (hello[10] !== mode)
+  if (hello[10] !== mode) {
     throw new ProtocolError(`handshake: the server runs in the other mode; ${MODE_REMEDY}`);
+  }
   const slot = hello[SLOT_OFFSET]!;
   if (expected.mode === "single" ? slot !== SINGLE_SLOT : slot >= expected.voterCount) {
     throw new ProtocolError(
@@ -69,6 +70,7 @@ export function proofFor(hello: Buffer, expected: Expected, token: Buffer): Buff
 /** Checks the result byte. */
 export function checkVerdict(verdict: number): void {
   if (verdict === 0) throw new ProofRefused("the server refused the token");
-  if (verdict !== 1)
+  if (verdict !== 1) {
     throw new ProtocolError(`handshake: unknown result ${verdict}; ${VERSION_REMEDY}`);
+  }
 }

@@ -60,8 +60,9 @@ export class LeaseStart {
   /** Updates the lower bound from an answer. */
   learn(request: Request, { op }: Answer): void {
     if (LOWER_BOUND_OPS.has(op)) this.#lowerBound = later(request.sentAt, this.#lowerBound);
-    if ((request.role === "withdrawal" || request.role === "probe") && op === Op.Released)
+    if ((request.role === "withdrawal" || request.role === "probe") && op === Op.Released) {
       this.#ordered = true;
+    }
   }
 
   /** Probes a node that may have lost its leadership, unless a probe is already outstanding. */
@@ -126,8 +127,9 @@ export class LeaseStart {
         outcome.type === "answered" &&
         outcome.reply.op !== Op.Released &&
         !isFromFollower(outcome.reply)
-      )
+      ) {
         this.stop();
+      }
     });
     this.#session.submit(probe);
   }

@@ -238,12 +238,14 @@ export class ReplyDecoder {
     const bodySize =
       opcode <= SEVEN_BIT && Object.hasOwn(BODY_SIZES, op) ? BODY_SIZES[op] : undefined;
     if (bodySize === undefined) throw invalidReply(`unknown reply opcode ${opcode}`);
-    if (op === Op.Leader && this.voterCount === 0)
+    if (op === Op.Leader && this.voterCount === 0) {
       throw invalidReply("leader announcement outside cluster mode");
+    }
 
     if (bytes.length - offset < HEAD_SIZE) return undefined;
-    if (bytes.readUInt16BE(offset + 1) !== bodySize)
+    if (bytes.readUInt16BE(offset + 1) !== bodySize) {
       throw invalidReply("reply body length does not match the opcode");
+    }
     return HEAD_SIZE + bodySize;
   }
 

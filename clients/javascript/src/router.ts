@@ -173,8 +173,9 @@ export class Router implements SessionOwner {
   /** Stops preferring this connection, so that requests move on to the next one. */
   #leave(connection: Connection | undefined): void {
     if (this.#slots.owner(this.#leaderSlot) === connection) this.#leaderSlot = undefined;
-    if (this.#connections[this.#current] === connection)
+    if (this.#connections[this.#current] === connection) {
       this.#current = (this.#current + 1) % this.#connections.length;
+    }
   }
 
   #resumeWaiting(): void {
@@ -200,8 +201,9 @@ export class Router implements SessionOwner {
       },
       onDisconnected: (connection, reason) => {
         this.#leave(connection);
-        if (listener !== undefined)
+        if (listener !== undefined) {
           void tell(() => listener.disconnected?.({ address, reason }), NO_CALL);
+        }
       },
       onVerdict: (refused) => {
         this.refused = refused;

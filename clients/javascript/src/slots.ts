@@ -24,8 +24,9 @@ export class Slots {
    */
   claim(connection: Connection, slot: number): void {
     this.#greeted.add(connection);
-    for (const [former, owner] of this.#owners)
+    for (const [former, owner] of this.#owners) {
       if (owner === connection) this.#owners.delete(former);
+    }
 
     const other = this.#owners.get(slot);
     if (other?.session !== undefined) {
@@ -44,8 +45,9 @@ export class Slots {
     if (owner?.session !== undefined) return;
     owner?.endBackOff();
     const owners = new Set(this.#owners.values());
-    for (const connection of this.#connections)
+    for (const connection of this.#connections) {
       if (!owners.has(connection)) connection.endBackOff();
+    }
   }
 
   /** Says why the leader cannot be reached, if no usable connection has its slot. */

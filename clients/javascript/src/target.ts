@@ -31,8 +31,9 @@ const VARIABLES = {
 } as const;
 
 export function targetOfUrl(url: string): Target {
-  if (typeof url !== "string")
+  if (typeof url !== "string") {
     throw new InvalidInputError('the URL is a string, such as "ticketing://127.0.0.1"');
+  }
   return complete(parseUrl(url, "URL"), "URL");
 }
 
@@ -42,10 +43,11 @@ export function targetOfEnvironment(environment: Environment): Target {
   const given = readVariables(environment);
 
   const name = url === undefined ? undefined : contradiction(url, given);
-  if (name !== undefined)
+  if (name !== undefined) {
     throw new InvalidInputError(
       `${VARIABLES[name]} contradicts ${URL_VARIABLE}; remove one of them`,
     );
+  }
 
   const target: Target = {
     addresses: url?.addresses ?? given.addresses ?? [`127.0.0.1:${PORT_DEFAULT}`],

@@ -89,13 +89,15 @@ function checkedFlags(options: TestServerOptions): string[] {
   );
   const { nodes = 1, tls = false, longHolds = false, program = SERVER } = options;
 
-  if (![1, 3, 5].includes(nodes))
+  if (![1, 3, 5].includes(nodes)) {
     throw new InvalidInputError("nodes is 1 for a single server, or 3 or 5 for a cluster");
+  }
   if (typeof tls !== "boolean" || typeof longHolds !== "boolean") {
     throw new InvalidInputError("tls and longHolds are true or false");
   }
-  if (typeof program !== "string" || program === "")
+  if (typeof program !== "string" || program === "") {
     throw new InvalidInputError(`program is the path of ${SERVER}`);
+  }
 
   return [
     ...(nodes > 1 ? ["--nodes", String(nodes)] : []),

@@ -54,8 +54,9 @@ export function parseUrl(given: string, source: string): Target {
 
 function parseCleanedUrl(url: string, source: string): Target {
   const scheme = /^ticketing(s?):\/\//i.exec(url);
-  if (scheme === null)
+  if (scheme === null) {
     throw invalidInput(source, "it must begin with ticketing://, or with ticketings:// for TLS");
+  }
   if (url.includes("#")) throw invalidInput(source, "it has a #; write it as %23");
   if (/[ \p{Control}]/u.test(url)) {
     throw invalidInput(
@@ -66,12 +67,14 @@ function parseCleanedUrl(url: string, source: string): Target {
 
   const [location, query = ""] = cut(url.slice(scheme[0].length), "?");
   const [authority, path = ""] = cut(location, "/");
-  if (path !== "")
+  if (path !== "") {
     throw invalidInput(source, "it has a path; remove it, or write a / in the token as %2F");
+  }
 
   const at = authority.lastIndexOf("@");
-  if (at === 0)
+  if (at === 0) {
     throw invalidInput(source, "the token before the @ is empty; give it, or remove the @");
+  }
   const token = at < 0 ? undefined : decoded(authority.slice(0, at), source, "the token");
   const addresses = parseHosts(authority.slice(at + 1), source);
 
@@ -93,8 +96,9 @@ function parseCleanedUrl(url: string, source: string): Target {
   if (tls === "off" && (ca ?? serverName) !== undefined) {
     throw invalidInput(source, "ca and server_name need TLS; begin the URL with ticketings://");
   }
-  if (token !== undefined && tokenFile !== undefined)
+  if (token !== undefined && tokenFile !== undefined) {
     throw invalidInput(source, "it has a token and token_file; give only one");
+  }
 
   return {
     addresses,
@@ -109,8 +113,9 @@ function parseCleanedUrl(url: string, source: string): Target {
 
 /** Returns the addresses, each with its port. */
 export function parseHosts(hosts: string, source: string): string[] {
-  if (hosts.includes(";"))
+  if (hosts.includes(";")) {
     throw invalidInput(source, "it has a ; between hosts; separate them with a comma");
+  }
   const addresses = hosts.split(",").map((host) => parseHost(withoutOuterBlanks(host), source));
   if ([1, 3, 5].includes(addresses.length)) return addresses;
   throw invalidInput(
@@ -175,8 +180,9 @@ function parseQuery(query: string, source: string): Map<string, string> {
 }
 
 function decoded(text: string, source: string, part: string): string {
-  if (/%(?![0-9a-f]{2})/i.test(text))
+  if (/%(?![0-9a-f]{2})/i.test(text)) {
     throw invalidInput(source, `${part} has a % without two hexadecimal digits; write a % as %25`);
+  }
 
   const invalid = (): Error =>
     invalidInput(source, `${part} is not UTF-8 without a zero; correct its escapes`);

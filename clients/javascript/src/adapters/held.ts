@@ -46,8 +46,9 @@ export function watched(ticket: Ticket, logger: Logger, whyEnded?: () => string 
 
     const outcome = await ticket.release().catch((error: unknown) => error as TicketingError);
     if (hasEnded) return "lost";
-    if (outcome === "released" || (outcome === "not-held" && ticket.wasReleaseRepeated))
+    if (outcome === "released" || (outcome === "not-held" && ticket.wasReleaseRepeated)) {
       return "released";
+    }
 
     log(`the release has failed (${String(outcome)})`);
     return outcome === "not-held" ? "lost" : outcome;

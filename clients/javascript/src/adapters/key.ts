@@ -36,7 +36,8 @@ export function lockKey(prefix: string, name: string): string {
  * @throws InvalidInputError if the name is empty or not valid Unicode.
  */
 export function keyForName(name: string): string {
-  if (typeof name !== "string")
+  if (typeof name !== "string") {
     throw new InvalidInputError(`lock name of type ${typeof name}: it must be a string`);
+  }
   return lockKey("", name);
 }

@@ -49,12 +49,14 @@ export class TicketingCoordinator implements RunCoordinator {
       ...rest
     } = { ...options };
     const [unknown] = Object.keys(rest);
-    if (unknown !== undefined)
+    if (unknown !== undefined) {
       throw new InvalidInputError(
         `unknown option "${unknown}": use holdMax, lease, prefix or logger`,
       );
-    if (holdMax === undefined)
+    }
+    if (holdMax === undefined) {
       throw new InvalidInputError("holdMax is missing: give the longest time of one run (seconds)");
+    }
 
     this.#runs = new Runs(broker, { lease, holdMax }, logger);
     this.#prefix = prefix;

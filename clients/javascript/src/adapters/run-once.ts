@@ -70,8 +70,9 @@ export function runOnce<Arguments extends unknown[], T>(
       `holdMin ${holdMin}: it must be a number above 0 and at most ${HOLD_MIN_SECONDS_MAX} (seconds)`,
     );
   }
-  if (typeof job !== "function")
+  if (typeof job !== "function") {
     throw new InvalidInputError("the job is a function, which gets the ticket");
+  }
 
   const key = lockKey(prefix, name);
   const runs = new Runs(broker, { lease, holdMax }, logger);
