@@ -23,8 +23,9 @@ type Listener struct {
 	// AcquireFailed is called when an acquire fails or is cancelled, with the time that the acquire took. It is
 	// not called for [ErrInvalidInput].
 	AcquireFailed func(keys []string, err error, waited time.Duration)
-	// Released is called when a release finishes, even one that ran in the background. err is nil if the server
-	// confirmed the release, and otherwise an error of [Ticket.Release]. held is the time since the grant.
+	// Released is called when a release is answered or fails, even if no caller waits for it. err is nil if the
+	// server confirmed the release, and otherwise an error of [Ticket.Release]. held is the time since the grant.
+	// The background retries that follow [ErrReleaseUnconfirmed] are not reported.
 	Released func(keys []string, err error, held time.Duration)
 }
 

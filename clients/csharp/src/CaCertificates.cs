@@ -60,7 +60,7 @@ namespace Ticketing
                 bytes.Write(chunk, 0, count);
             }
 
-            // PEM is ASCII, so dropping zeros and non-ASCII bytes removes BOMs and decodes UTF-16, even in part of a file.
+            // PEM is ASCII, so dropping zeros and non-ASCII bytes removes BOMs and decodes UTF-16, even if encodings are mixed.
             return Encoding.ASCII.GetString(Array.FindAll(bytes.ToArray(), each => each != 0 && each <= AsciiMax));
         }
 

@@ -5,7 +5,7 @@ using System.Security.Cryptography.X509Certificates;
 namespace Ticketing
 {
     /// <summary>
-    /// Keeps .NET from downloading the issuers that it does not know. If a certificate's issuer URL does not answer, .NET waits for
+    /// Keeps .NET from downloading missing issuer certificates. If a certificate's issuer URL does not answer, .NET waits for
     /// longer than a handshake may take. .NET Standard 2.1 lacks the members that prevent this, so they are found by reflection.
     /// </summary>
     internal static class IssuerDownloads

@@ -59,7 +59,7 @@ namespace Ticketing
             }
         }
 
-        /// <summary>Registers the watch to notify as soon as the hold is lost.</summary>
+        /// <summary>Makes this hold notify <paramref name="leaseWatch"/> as soon as the lock is lost.</summary>
         internal void Watch(LeaseWatch leaseWatch) => watch = leaseWatch;
 
         /// <summary>

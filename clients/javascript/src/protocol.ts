@@ -160,8 +160,8 @@ export function encodeRelease(requestId: bigint, token: bigint, keys: readonly B
 }
 
 /**
- * Encodes the queue position hint for the acquire with the next id: a `Release` whose key begins
- * with a space. The times are microseconds.
+ * Encodes a queue position hint as a `Release` whose key begins with a space. The hint applies to
+ * the acquire with the id `requestId + 1`. The times are in microseconds.
  */
 export function encodeHint(requestId: bigint, firstSentAt: number, now: number): Buffer {
   const key = Buffer.alloc(9, " ");
@@ -174,7 +174,7 @@ export function encodeClientName(requestId: bigint, name: string): Buffer {
   return encodeRelease(requestId, 1n, [Buffer.from(`\n${name}`)]);
 }
 
-/** Encodes a renewal: a `ReleaseSet` with a space and the grant's first key. */
+/** Encodes a renewal: a `ReleaseSet` whose two keys are a space and the grant's first key. */
 export function encodeRenewal(requestId: bigint, token: bigint, key: Buffer): Buffer {
   return encodeRelease(requestId, token, [Buffer.from(" "), key]);
 }

@@ -138,7 +138,10 @@ def release_frame(request_id: int, token: int, keys: Sequence[bytes]) -> bytes:
 
 
 def position_hint_frame(request_id: int, first: int, now: int) -> bytes:
-    """Encode the hint that says when the next acquire was first sent. Times are in µs."""
+    """Encode the queue position hint that precedes a resent acquire.
+
+    `first` is when that acquire was first sent. Both times are in µs.
+    """
     return _HINT.pack(RELEASE, _HINT.size - _HEAD_SIZE_BYTES, request_id, first, b" ", now)
 
 
@@ -229,12 +232,12 @@ class Identity(NamedTuple):
 
     @classmethod
     def single(cls) -> Identity:
-        """Expect a single server."""
+        """Return the identity that every single server has."""
         return cls(0, hashlib.sha256(b"ticketing/single/v3").digest())
 
     @classmethod
     def member(cls, fingerprint: bytes, voters: int) -> Identity:
-        """Expect any node of a cluster of this size."""
+        """Return the identity that all nodes of a cluster share."""
         return cls(voters, fingerprint)
 
     def proof(self, hello: bytes, token: bytes) -> bytes:

@@ -12,7 +12,7 @@ enum RequestKind {
     FIRST_RESTART('G'),
     /** A later restart. Every {@code E} counts as {@code NotActive}, because another node may confirm it. */
     RESTART('G'),
-    /** Tells when the next acquire was first sent, or the client's name. Nobody waits for the answer. */
+    /** Carries a queue position hint or the client's name. Nobody waits for the answer. */
     NOTE('R');
 
     final byte opcode;
