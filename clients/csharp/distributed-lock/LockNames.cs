@@ -2,7 +2,9 @@ using System;
 
 namespace Ticketing.DistributedLock
 {
-    /// <summary>Turns names into keys, and refuses a bad name with the exception that other providers throw.</summary>
+    /// <summary>
+    /// Turns lock names into keys. An invalid name throws <c>ArgumentException</c>, as in other DistributedLock providers.
+    /// </summary>
     internal static class LockNames
     {
         internal static string Key(string name)

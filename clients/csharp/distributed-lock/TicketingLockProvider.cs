@@ -14,7 +14,7 @@ namespace Ticketing.DistributedLock
         /// <param name="broker">The broker that acquires the locks. The provider doesn't close it for you.</param>
         /// <param name="lease">
         /// How long a lock lasts unless <paramref name="holdMax"/> is set: 1 to 250 whole seconds. If your process dies, its
-        /// locks become free within the lease plus an eighth.
+        /// locks become free within the lease plus an eighth of the lease.
         /// </param>
         /// <param name="holdMax">
         /// If set, each lock's lease is renewed automatically for up to this long: whole seconds, from the lease to 30 days. The

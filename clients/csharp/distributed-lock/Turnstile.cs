@@ -13,8 +13,8 @@ namespace Ticketing.DistributedLock
     internal sealed class Turnstile
     {
         /// <summary>
-        /// How long a call waits for room even if its timeout is shorter. An acquire with wait 0 waits equally long for a
-        /// connection.
+        /// How long a call waits for a full broker to accept its acquire, even if the call's timeout is shorter. This matches how
+        /// long an acquire with wait 0 waits for a connection.
         /// </summary>
         private static readonly TimeSpan PatienceMin = TimeSpan.FromSeconds(5);
 

@@ -29,7 +29,8 @@ namespace Ticketing
         private TimeSpan? dueAt;
 
         /// <summary>
-        /// The last reply, if it was a refusal that is retried: Moved, NoLeader, NotActive or, in a long wait, Busy.
+        /// The last reply, if it was a refusal that is retried: Moved, NoLeader, NotActive, or Busy in answer to a long wait's
+        /// retry.
         /// </summary>
         private Reply? refusal;
 
@@ -39,8 +40,8 @@ namespace Ticketing
         private string? silence;
 
         /// <summary>
-        /// When this call first sent a request, in microseconds. Retries send this time in a note to keep their queue position.
-        /// It is 0 before the first send, and stays 0 if the wait is 0.
+        /// When this call first sent a request, in microseconds. Retries send this time as a queue position hint, to keep their
+        /// place. It is 0 before the first send, and stays 0 if the wait is 0.
         /// </summary>
         private long first;
 
@@ -76,7 +77,9 @@ namespace Ticketing
             longWait = options.IsLongWait ? new LongWait(router, bell, warning, keys[0], deadline) : null;
         }
 
-        /// <summary>The long hold of the grant, if the options ask for one.</summary>
+        /// <summary>
+        /// The long hold that renews the granted lease, or <c>null</c> if there is no grant or the options don't ask for a hold.
+        /// </summary>
         internal LongHold? Hold { get; private set; }
 
         private bool IsInterrupted => closing.IsCancellationRequested || caller.IsCancellationRequested;
@@ -202,8 +205,8 @@ namespace Ticketing
         }
 
         /// <summary>
-        /// Withdraws an attempt whose session has ended. A caller that is still waiting waits for the confirmation until
-        /// <see cref="Attempt.GraceEnd"/>.
+        /// Withdraws an attempt whose session has ended. If the call is still running, it waits until
+        /// <see cref="Attempt.GraceEnd"/> at most for a server to confirm the withdrawal.
         /// </summary>
         private async Task WithdrawLost(Attempt attempt)
         {
@@ -232,7 +235,10 @@ namespace Ticketing
                 ? (Exception)new OperationCanceledException("the acquire was cancelled", caller)
                 : new IndeterminateException();
 
-        /// <summary>Returns the grant if the server confirms its first renewal. Releases it otherwise.</summary>
+        /// <summary>
+        /// Starts a long hold by renewing the lease once. Returns the grant if the server confirms the renewal and enough of the
+        /// lease is left. Otherwise releases the lock and throws.
+        /// </summary>
         private async Task<Grant> BeginHold(Grant grant)
         {
             var hold = new LongHold(router, keys, grant, options);
@@ -432,8 +438,8 @@ namespace Ticketing
             internal override Request? MakeNote() => acquire.first == 0 ? null : acquire.router.Notes.Make(acquire.first);
 
             /// <summary>
-            /// Encodes the request with the remaining wait. Unless the caller asked for a wait of 0, it is rounded up to at
-            /// least 1 s, because 0 means a single try without queueing.
+            /// Encodes the request with the remaining wait, rounded up to whole seconds and clamped to 1–255 s. A wait of 0 means
+            /// a single try without queueing, so 0 is sent only if the caller asked for it.
             /// </summary>
             internal override int Frame(Span<byte> room, TimeSpan now)
             {
@@ -453,7 +459,7 @@ namespace Ticketing
                 return new Grant(reply.Token, AnsweredAt, leaseEnd, Session.WallClock, DecidedWallLead);
             }
 
-            /// <summary>Ends the call's wait for this attempt. Returns false if it had ended before.</summary>
+            /// <summary>Ends the call's wait for this attempt. Returns false if that wait had already ended.</summary>
             internal bool EndWait(End end)
             {
                 bool isFirst = Interlocked.CompareExchange(ref result, (int)end, Pending) == Pending;

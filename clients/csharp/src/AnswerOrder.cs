@@ -21,7 +21,9 @@ namespace Ticketing
         private volatile bool confirmsWithdrawals = true;
         private volatile bool lacksWithdrawals;
 
-        /// <summary>Whether the last answer to a withdrawal was a confirmation. True until there is one.</summary>
+        /// <summary>
+        /// Whether the last answer to a withdrawal was a confirmation. Also true if no withdrawal has been answered yet.
+        /// </summary>
         internal bool ConfirmsWithdrawals => confirmsWithdrawals;
 
         /// <summary>
@@ -33,14 +35,15 @@ namespace Ticketing
         internal TimeSpan NextDecidedAfter => isKept ? latest : TimeSpan.Zero;
 
         /// <summary>
-        /// Processes the session's next reply, and records on its request the earliest time at which the server can have decided
-        /// it.
+        /// Processes the session's next reply. Stores in the request the earliest time at which the server can have made its
+        /// decision.
         /// </summary>
         internal void Take(Request request, Reply reply)
         {
             if (request.IsNote)
             {
-                // The reply to a note may overtake an older grant, so it says nothing about the order.
+                // The reply to a queue position hint or a client name may overtake an older grant, so it says nothing about the
+                // order.
                 return;
             }
 

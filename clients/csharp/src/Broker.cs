@@ -12,8 +12,8 @@ namespace Ticketing
     /// the leases end.
     /// </summary>
     /// <remarks>
-    /// A broker uses two threads for each connection, and one for its listener. If you drop a broker without closing it, it
-    /// closes when it is garbage-collected, once it has no tickets, calls or unconfirmed releases left. That never happens if its
+    /// A broker uses two threads for each connection, and one for its listener. If you drop a broker without closing it, the
+    /// garbage collector closes it once no tickets, calls or unconfirmed releases are left. A broker is never collected while its
     /// own listener refers to it.
     /// </remarks>
     public sealed class Broker : IBroker, IAsyncDisposable, IDisposable
@@ -80,8 +80,8 @@ namespace Ticketing
 
         /// <summary>
         /// Turns any name, such as a path or a URL, into a valid key. It escapes space, LF, CR, <c>%</c> and <c>#</c>, and
-        /// shortens a long name using its hash. This also changes some keys that were already valid, so all programs that share
-        /// such a key must switch to this function together.
+        /// shortens a long name using the name's hash. This also changes some keys that were already valid, so all programs that
+        /// share such a key must switch to this function together.
         /// </summary>
         /// <param name="name">Any text.</param>
         /// <returns>A key of at most 124 bytes, which is the same in the clients of all languages.</returns>

@@ -4,8 +4,9 @@ using System.Collections.Generic;
 namespace Ticketing
 {
     /// <summary>
-    /// Receives a broker's events, for metrics and logs. Override the methods that you need. They are called on the broker's
-    /// threads, so they must return quickly, and must not block on an acquire. Exceptions that they throw are ignored.
+    /// Receives a broker's events, for metrics and logs. Override the methods that you need. They may be called concurrently and
+    /// on any thread, including the broker's own, so they must return quickly, and must not block on an acquire. Exceptions that
+    /// they throw are ignored.
     /// </summary>
     public abstract class BrokerListener
     {
@@ -40,7 +41,10 @@ namespace Ticketing
         {
         }
 
-        /// <summary>Called when a release has been answered or has failed, including a release that no caller waits for.</summary>
+        /// <summary>
+        /// Called when a release has been answered or has failed, including a release that no caller waits for. The background
+        /// retries that follow an unconfirmed release aren't reported.
+        /// </summary>
         /// <param name="keys">The keys.</param>
         /// <param name="outcome">The server's answer, <c>null</c> if the release failed.</param>
         /// <param name="error">The error of a release that failed, otherwise <c>null</c>.</param>

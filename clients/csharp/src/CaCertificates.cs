@@ -26,7 +26,8 @@ namespace Ticketing
             string text;
             try
             {
-                // The "#" that remains keeps a certificate with a comment inside it from being read as valid.
+                // Replace each comment with "#", which isn't Base64, so that a certificate with a comment inside counts as
+                // damaged.
                 text = Regex.Replace(Text(path), Comment, "#");
             }
             catch (Exception cause)

@@ -29,7 +29,7 @@ namespace Ticketing
         /// <summary>The nonce of the server's hello.</summary>
         internal byte[] Nonce { get; }
 
-        /// <summary>The slot in the server's hello.</summary>
+        /// <summary>The node's slot (its index in the cluster) from the server's hello, or 255 for a single server.</summary>
         internal byte Slot { get; }
 
         /// <summary>Closes a socket, and waits until the calls that block on it have ended.</summary>
@@ -42,7 +42,7 @@ namespace Ticketing
 
         /// <summary>
         /// Wakes the calls that are blocked on the socket. This doesn't wait for their threads, so it is safe to call on the
-        /// loop.
+        /// shared event loop, which must not block.
         /// </summary>
         internal void Interrupt()
         {

@@ -61,7 +61,8 @@ namespace Ticketing
 
         private static void Report(Action call)
         {
-            // Clear the context, so that tasks started by the listener don't continue on one of our loops.
+            // Clear the synchronization context, so that tasks started by the listener don't continue on this library's event
+            // loops.
             SynchronizationContext? context = SynchronizationContext.Current;
             SynchronizationContext.SetSynchronizationContext(null);
 

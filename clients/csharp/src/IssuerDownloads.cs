@@ -16,7 +16,9 @@ namespace Ticketing
         /// <summary>The property that sets a TLS handshake's chain policy, or <c>null</c> before .NET 7.</summary>
         private static readonly PropertyInfo? HandshakePolicy = typeof(SslClientAuthenticationOptions).GetProperty("CertificateChainPolicy");
 
-        /// <summary>Returns a policy without revocation checks. Before .NET 5, it always allows downloads.</summary>
+        /// <summary>
+        /// Returns a chain policy without revocation checks. Before .NET 5, the policy always allows certificate downloads.
+        /// </summary>
         internal static X509ChainPolicy Policy(bool allowsDownloads)
         {
             var policy = new X509ChainPolicy { RevocationMode = X509RevocationMode.NoCheck };
@@ -24,7 +26,9 @@ namespace Ticketing
             return policy;
         }
 
-        /// <summary>Performs the TLS handshake without downloads. Before .NET 7, it does nothing and returns false.</summary>
+        /// <summary>
+        /// Performs the TLS handshake without downloading issuer certificates. Before .NET 7, does nothing and returns false.
+        /// </summary>
         internal static bool TryAuthenticateOffline(SslStream stream, string name)
         {
             if (HandshakePolicy is null)

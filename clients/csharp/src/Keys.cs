@@ -86,7 +86,7 @@ namespace Ticketing
             return Strict.GetString(bytes, 0, headSize) + "#" + string.Concat(hash.ComputeHash(bytes).Select(next => $"{next:x2}"));
         }
 
-        /// <summary>Returns the keys for a message, each in quotes.</summary>
+        /// <summary>Formats the keys for an error or warning: quoted, escaped and separated by commas.</summary>
         internal static string Quoted(byte[][] keys) => "\"" + Escaped(string.Join("\", \"", Names(keys))) + "\"";
 
         /// <summary>Returns checked keys as strings.</summary>

@@ -10,8 +10,8 @@ namespace Ticketing
     internal sealed class LeaseWatch
     {
         /// <summary>
-        /// Starts the threads that cancel tokens. Starting a thread blocks briefly, so many leases ending at once would stall the
-        /// shared loop.
+        /// A separate loop for starting the threads that cancel tokens. Starting a thread blocks briefly, so doing that on the
+        /// shared loop would stall it when many leases end at once.
         /// </summary>
         private static readonly Loop Starter = new Loop("leases");
 
@@ -52,7 +52,8 @@ namespace Ticketing
         }
 
         /// <summary>
-        /// Starts watching. Call this before the program can register callbacks, because it may cancel the token inline.
+        /// Starts watching. Call this before the program can register callbacks, because if the lease has already ended, this
+        /// method cancels the token on the calling thread.
         /// </summary>
         internal void Start()
         {
@@ -109,7 +110,8 @@ namespace Ticketing
         }
 
         /// <summary>
-        /// Returns whether the lease ended before the watch was stopped. If both are still running, schedules the next check.
+        /// Returns whether the end of the lease has been detected, by this call or before the watch was stopped. Schedules the
+        /// next check if the lease has time left and the watch is still running.
         /// </summary>
         private bool NoticeEnd()
         {

@@ -31,15 +31,15 @@ namespace Ticketing
         // end
 
         /// <summary>
-        /// The longest key that <see cref="Broker.KeyForName"/> returns. It leaves room for the <c>#min</c> suffix of a minimum
-        /// hold's key.
+        /// The longest key that <see cref="Broker.KeyForName"/> returns. It leaves room for the <c>#min</c> suffix, which
+        /// scheduler adapters in other languages append to keep a job locked for a minimum time.
         /// </summary>
         internal const int NameKeySizeBytesMax = 124;
 
         /// <summary>How many bytes of an overlong name are kept in its key, in front of the hash.</summary>
         internal const int NameHeadSizeBytesMax = 59;
 
-        /// <summary>Longest time of a long wait: 7 days.</summary>
+        /// <summary>The largest <c>waitMax</c> allowed: 7 days.</summary>
         internal const int LongWaitSecondsMax = 7 * 86_400;
 
         /// <summary>Longest hold: 30 days.</summary>
@@ -113,8 +113,8 @@ namespace Ticketing
         internal static readonly TimeSpan LongSession = TimeSpan.FromSeconds(1);
 
         /// <summary>
-        /// How long past the end of its wait an acquire keeps waiting for an answer or a confirmed withdrawal. This is also the
-        /// longest that a server may stay silent after a probe.
+        /// How long past the end of its wait an acquire keeps waiting for an answer or a confirmed withdrawal. A session with
+        /// waiting acquires is also closed if its server stays silent for this long after a probe.
         /// </summary>
         internal static readonly TimeSpan AnswerGrace = TimeSpan.FromSeconds(5);
 

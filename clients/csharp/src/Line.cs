@@ -44,7 +44,10 @@ namespace Ticketing
             }
         }
 
-        /// <summary>Adds a call that will be sent at <paramref name="dueAt"/>, in the order of its original number.</summary>
+        /// <summary>
+        /// Adds a call that is due at <paramref name="dueAt"/>. Calls that are due are sent in order of their sequence numbers,
+        /// so a retry goes ahead of newer calls.
+        /// </summary>
         internal Place Rejoin(long number, TimeSpan dueAt, Action<Session> send)
         {
             var place = new Place(number, dueAt, send);
@@ -85,7 +88,8 @@ namespace Ticketing
         }
 
         /// <summary>
-        /// Sends the calls that are due. They all use the same session, because they could overtake each other on different ones.
+        /// Sends the calls that are due. They all use the same session, because requests on different sessions could overtake
+        /// each other.
         /// </summary>
         private void SendDue()
         {

@@ -11,7 +11,10 @@ namespace Ticketing
         private readonly Alarm sweeper;
         private bool isSweeping;
 
-        /// <summary>When the session started waiting for a prompt answer. Out of date if data has been received since then.</summary>
+        /// <summary>
+        /// When the session started waiting for the answer to a release, renewal, withdrawal or probe. Out of date if data has
+        /// been received since then.
+        /// </summary>
         private TimeSpan askedAt;
 
         /// <param name="session">The session.</param>
@@ -26,8 +29,8 @@ namespace Ticketing
         }
 
         /// <summary>
-        /// Records that a release, renewal, withdrawal or probe is being sent, which should be answered promptly. The caller
-        /// holds the lock.
+        /// Records that a release, renewal, withdrawal or probe is being sent, which should be answered promptly. The caller must
+        /// hold the session's mutex.
         /// </summary>
         internal void Asked(TimeSpan now)
         {
@@ -70,7 +73,8 @@ namespace Ticketing
                 isSweeping = false;
                 TimeSpan receivedAt = session.ReceivedAt;
 
-                // Retries avoid a session that owes them an answer, so no later request may come to reveal that it has gone silent.
+                // If a request is still unanswered although other data has arrived since, count the silence from that data. The
+                // request's retries prefer other sessions, so no later request may restart the timer.
                 bool owesMore = session.OwesAnswerSince(receivedAt);
                 since = owesMore ? receivedAt : askedAt;
                 if (session.HasEnded || (!owesMore && receivedAt >= askedAt) || session.LacksWithdrawals)

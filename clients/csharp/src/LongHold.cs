@@ -63,8 +63,9 @@ namespace Ticketing
         internal void Watch(LeaseWatch leaseWatch) => watch = leaseWatch;
 
         /// <summary>
-        /// Sends the first renewal, which shows whether the server allows long holds. A renewal is encoded as a release, so
-        /// <see cref="ReleaseOutcome.Released"/> means that it succeeded, and <c>null</c> that no definite answer came.
+        /// Sends the first renewal, and throws if the server doesn't allow long holds. A renewal is encoded as a release, so
+        /// <see cref="ReleaseOutcome.Released"/> means that the lease was renewed. Returns <c>null</c> if no definite answer
+        /// came.
         /// </summary>
         internal Task<ReleaseOutcome?> Confirm() =>
             Run(new Release(router, renewalKeys, bound.Token, begunAt + Limits.ReleaseWindow, false));

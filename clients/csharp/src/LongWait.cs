@@ -4,8 +4,9 @@ using System.Threading;
 namespace Ticketing
 {
     /// <summary>
-    /// Supervises a long wait, so that it doesn't retry in vain for days. It fails the call if the client token is refused, warns
-    /// if no server queues the request, and limits a pending withdrawal once the call has ended.
+    /// Supervises a long wait, so that the call doesn't retry in vain for days. Fails the call if the client token is refused,
+    /// and warns if no server queues the request. Also signals the end of the call, so that a pending withdrawal can shorten its
+    /// deadline.
     /// </summary>
     internal sealed class LongWait : IDisposable
     {
@@ -61,7 +62,9 @@ namespace Ticketing
             current = request;
         }
 
-        /// <summary>Records a reply that the call will respond to with a retry.</summary>
+        /// <summary>
+        /// Records a reply after which the call will retry, and warns if no server has queued the call for too long.
+        /// </summary>
         internal void Answered(Request request, Reply reply, TimeSpan at)
         {
             isBusy = reply.Op == ReplyOp.Busy;

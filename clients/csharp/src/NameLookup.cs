@@ -53,7 +53,7 @@ namespace Ticketing
             }
         }
 
-        /// <summary>A lookup cannot be cancelled, so it gets a thread of its own.</summary>
+        /// <summary>Starts a DNS lookup on a dedicated thread, because a lookup blocks and cannot be cancelled.</summary>
         private Task<IPAddress[]> Start()
         {
             Task<IPAddress[]> lookup = OwnThread.Run("name", () => resolve(host));

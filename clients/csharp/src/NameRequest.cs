@@ -2,7 +2,7 @@ using System;
 
 namespace Ticketing
 {
-    /// <summary>Sends the client's name to the server. As with a note, nobody waits for the answer.</summary>
+    /// <summary>Sends the client's name to the server. Nobody waits for the answer.</summary>
     internal sealed class NameRequest : Request
     {
         private readonly string name;

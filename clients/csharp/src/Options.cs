@@ -21,7 +21,9 @@ namespace Ticketing
         }
 
         /// <summary>Creates options for a single server or a cluster.</summary>
-        /// <param name="addresses">One address, or those of a cluster's 3 or 5 nodes in any order.</param>
+        /// <param name="addresses">
+        /// The address of a single server, or the addresses of a cluster's 3 or 5 nodes in any order.
+        /// </param>
         public BrokerOptions(params string[] addresses)
         {
             Addresses = addresses.ToList();
@@ -84,8 +86,8 @@ namespace Ticketing
         /// <c>ticketings://</c> for TLS, which also allows the <c>ca</c> and <c>server_name</c> parameters.
         /// </summary>
         /// <remarks>
-        /// This doesn't change the properties of these options. You can use them to add settings, but not to contradict the URL.
-        /// Files named in the URL are read when the broker is created.
+        /// This method doesn't change the properties of these options. You can set properties to add settings, but not to
+        /// contradict the URL. Files named in the URL are read when the broker is created.
         /// </remarks>
         /// <param name="url">
         /// The URL. It replaces the settings from any earlier call of this method or <see cref="WithEnvironment"/>.
@@ -218,7 +220,9 @@ namespace Ticketing
         /// <see cref="HoldRefusedException"/>. If the hold is lost or reaches its limit, <see cref="Ticket.LeaseEnd"/> is
         /// cancelled.
         /// </summary>
-        /// <param name="holdMax">Whole seconds, from the lease to 30 days.</param>
+        /// <param name="holdMax">
+        /// The longest time to hold the lock, in whole seconds: at least the lease, and at most 30 days.
+        /// </param>
         /// <returns>The new options.</returns>
         /// <exception cref="InvalidInputException">The value is out of range.</exception>
         public AcquireOptions WithHoldMax(TimeSpan holdMax)

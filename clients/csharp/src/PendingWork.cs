@@ -4,8 +4,8 @@ using System.Threading.Tasks;
 namespace Ticketing
 {
     /// <summary>
-    /// Counts the calls, releases and withdrawals that closing the broker waits for. Work that triggers more work must begin the
-    /// new work before it ends, so that the count doesn't reach 0 in between.
+    /// Counts the calls, long holds, releases and withdrawals that a closing broker waits for. If one operation starts another,
+    /// the new operation must begin before the old one ends, so that the count doesn't reach 0 in between.
     /// </summary>
     internal sealed class PendingWork
     {
@@ -20,10 +20,10 @@ namespace Ticketing
         /// <summary>Completes when the broker is closed and no work is under way.</summary>
         internal Task Settled => settled.Task;
 
-        /// <summary>Whether the open broker has no work.</summary>
+        /// <summary>Whether no operation is in progress. Meaningful only while the broker is open.</summary>
         internal bool IsIdle => Volatile.Read(ref count) <= 1;
 
-        /// <summary>Begins work. Throws if the broker has closed.</summary>
+        /// <summary>Counts one more operation. Throws if the broker was closed and all its operations have already ended.</summary>
         internal void Begin()
         {
             for (int seen = Volatile.Read(ref count); seen > 0;)

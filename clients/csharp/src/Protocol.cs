@@ -103,7 +103,7 @@ namespace Ticketing
     }
 
     /// <summary>The client protocol, version 3: encodes requests and decodes replies. No I/O.</summary>
-    /// <remarks>An encoder writes its frame to the start of <c>room</c>, and returns its size.</remarks>
+    /// <remarks>Each encoding method writes a frame to the start of <c>room</c>, and returns the frame's size in bytes.</remarks>
     internal static class Protocol
     {
         internal const int HeadSize = 3;
@@ -114,7 +114,10 @@ namespace Ticketing
         private const int AcquireFixedSize = 10;
         private const int ReleaseFixedSize = 16;
 
-        /// <summary>The placeholder key of a note: a space, followed by 8 bytes that are overwritten with the current time.</summary>
+        /// <summary>
+        /// The placeholder key of a queue position hint: a space, followed by 8 bytes that are overwritten in the frame with the
+        /// current time.
+        /// </summary>
         private static readonly byte[][] NoteKeys = { new byte[] { (byte)' ', 0, 0, 0, 0, 0, 0, 0, 0 } };
 
         internal static char AcquireKind(byte[][] keys) => keys.Length == 1 ? RequestKind.Acquire : RequestKind.AcquireSet;

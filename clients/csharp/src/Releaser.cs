@@ -23,8 +23,8 @@ namespace Ticketing
         internal bool HasBackgroundRetries => !backgroundRetries.IsEmpty;
 
         /// <summary>
-        /// Releases a lock. Throws Closed, Rejected or ReleaseUnconfirmed. Before it returns an outcome, it calls
-        /// <paramref name="repeated"/> if another attempt may have freed the lock.
+        /// Releases a lock. The task can fail with Closed, Rejected or ReleaseUnconfirmed. If an attempt with an unknown result
+        /// may have freed the lock, <paramref name="repeated"/> is called before the outcome is returned.
         /// </summary>
         internal Task<ReleaseOutcome> Release(byte[][] keys, Grant grant, Action? repeated = null)
         {

@@ -7,8 +7,8 @@ using System.Threading.Tasks;
 namespace Ticketing
 {
     /// <summary>
-    /// Selects the session for requests. It prefers the leader's, and otherwise sticks to one session for as long as that works,
-    /// so that requests arrive in the order in which they were made.
+    /// Selects the session for requests. It prefers the leader's session, and otherwise sticks to one session for as long as that
+    /// works, so that requests arrive in the order in which they were made.
     /// </summary>
     internal sealed class Router
     {
@@ -258,8 +258,8 @@ namespace Ticketing
         }
 
         /// <summary>
-        /// Chooses another session when the current one has ended or is to be avoided. If a retry is avoiding sessions, later
-        /// requests switch along with it, unless that would take them away from the leader.
+        /// Chooses another session when the current one has ended or is to be avoided. If the caller is avoiding any sessions,
+        /// the chosen connection also becomes the current one for later requests, unless they are going to the leader.
         /// </summary>
         private Session? ChooseAnother(Connection? first, ICollection<Session> avoided)
         {
@@ -321,7 +321,10 @@ namespace Ticketing
             }
         }
 
-        /// <summary>Runs an action under the lock, and then wakes the line, because the current connection may have changed.</summary>
+        /// <summary>
+        /// Runs an action under the lock, and then wakes the queue of unsent acquires, because the current connection may have
+        /// changed.
+        /// </summary>
         private void Change(Action action)
         {
             lock (gate)

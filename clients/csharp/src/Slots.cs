@@ -60,7 +60,10 @@ namespace Ticketing
         /// <summary>The connection that has or last had the slot.</summary>
         internal Connection? Holder(byte slot) => slot == Reply.NoSlot ? null : holders[slot];
 
-        /// <summary>Ends the back-off of the connections that may lead to the slot.</summary>
+        /// <summary>
+        /// Cuts the reconnect back-off short for the connection that last had this slot, and for connections that haven't
+        /// received a hello yet, because they may lead to the same node.
+        /// </summary>
         internal void Hint(byte slot)
         {
             foreach (Connection connection in connections.Where(one => one == holders[slot] || !greeted.Contains(one)))

@@ -41,7 +41,9 @@ namespace Ticketing
 
         internal bool IsAnswered { get; private set; }
 
-        /// <summary>Whether the answer showed that the server doesn't support withdrawals, and therefore probes.</summary>
+        /// <summary>
+        /// Whether the answer showed that the server doesn't support withdrawals, which means that probes won't work either.
+        /// </summary>
         internal bool IsRefused { get; private set; }
 
         internal override int Frame(Span<byte> room, TimeSpan now) => Protocol.Release(room, Id, Id, Keys);

@@ -10,8 +10,8 @@ using System.Threading.Tasks;
 namespace Ticketing.Testing
 {
     /// <summary>
-    /// A running <c>ticketing-server dev</c> process. Its output is read continuously, so that it doesn't block on a full pipe.
-    /// The readers have dedicated threads, because test constructors may block the whole thread pool.
+    /// A running <c>ticketing-server dev</c> process. Its output is read continuously, so that the server doesn't block on a full
+    /// pipe. The readers have dedicated threads, because test constructors may block the whole thread pool.
     /// </summary>
     internal sealed class ServerProcess
     {

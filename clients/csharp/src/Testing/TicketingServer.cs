@@ -26,7 +26,7 @@ namespace Ticketing.Testing
         {
         }
 
-        // A fixture of xUnit must have only one public constructor.
+        // Private, because an xUnit fixture may have only one public constructor.
         private TicketingServer(TicketingServerOptions options)
         {
             process = new ServerProcess(options);
