@@ -7,7 +7,7 @@ import java.util.concurrent.Semaphore;
 
 /** Renews a broker's long holds. It keeps no reference to tickets, so a dropped ticket can be garbage-collected. */
 final class Holds {
-    /** Has no permits for background retries, so that a renewal isn't retried after its deadline. */
+    /** An empty pool of background-retry permits, so that a renewal isn't retried after its deadline. */
     private static final Semaphore NO_PERMITS = new Semaphore(0);
 
     private final Router router;
@@ -167,7 +167,8 @@ final class Holds {
             }
 
             /**
-             * Renewals after the first are retried until the lease ends. That time moves if the machine is suspended.
+             * Renewals after the first are retried until the lease ends. The lease's end is read each time, because it
+             * moves if the machine is suspended.
              */
             @Override
             long deadline() {

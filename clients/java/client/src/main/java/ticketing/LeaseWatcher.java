@@ -11,8 +11,9 @@ import java.util.concurrent.TimeUnit;
 /**
  * The threads that tell a broker's holders when their leases end.
  *
- * <p>The watcher has its own timer, because the program can block the others. The timer of {@code CompletableFuture}
- * runs the stages that follow any {@code orTimeout}, and a direct executor runs callbacks on {@link Timers}.
+ * <p>The watcher has its own timer thread, because application code can block both alternatives. The timer thread of
+ * {@code CompletableFuture} runs the stages that follow any {@code orTimeout}, and the thread of {@link Timers} runs
+ * callbacks if the callback executor has no threads of its own.
  */
 final class LeaseWatcher {
     /** How long a thread that belongs to no open broker waits for more work before it ends. */

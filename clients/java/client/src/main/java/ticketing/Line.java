@@ -44,12 +44,12 @@ final class Line {
         return occupied ? null : current.get();
     }
 
-    /** Adds a new call behind all others. */
+    /** Queues a new acquire behind all the others. */
     synchronized Place join(long number, Consumer<Connection> send) {
         return add(new Place(places.isEmpty() ? now() : places.last().dueAt(), number, send));
     }
 
-    /** Adds a call that is to be sent again after a pause. */
+    /** Queues an acquire that is to be sent again after a pause. */
     synchronized Place rejoin(long number, long pauseNanos, Consumer<Connection> send) {
         return add(new Place(now() + pauseNanos, number, send));
     }

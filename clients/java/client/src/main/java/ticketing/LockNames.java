@@ -8,7 +8,9 @@ import java.util.Objects;
 
 /** Turns any name, such as a path or a URL, into a valid key. The adapters in all languages use the same rule. */
 public final class LockNames {
-    /** Four bytes below the server's limit, so that the ShedLock adapter can append {@code #min}. */
+    /**
+     * The longest key produced: four bytes below the server's limit, so the ShedLock adapter can append {@code #min}.
+     */
     private static final int KEY_SIZE_BYTES_MAX = 124;
 
     /** How much of an overlong name is kept in front of the {@code #} and the hash. */

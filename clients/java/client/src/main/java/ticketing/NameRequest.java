@@ -2,7 +2,7 @@ package ticketing;
 
 import java.nio.ByteBuffer;
 
-/** Tells the server the client's name. Its kind is {@code NOTE}, so the session doesn't wait for an answer. */
+/** Tells the server the client's name. The request's kind is {@code NOTE}, so the session awaits no answer. */
 final class NameRequest extends Request {
     private final String name;
 

@@ -5,7 +5,10 @@ import java.util.List;
 import java.util.Set;
 import java.util.stream.Collectors;
 
-/** Maps a cluster's slots to connections, using the slot in each server's hello. Guarded by the router's lock. */
+/**
+ * Maps a cluster's slots (node numbers) to connections, using the slot that each server announces in its hello. Guarded
+ * by the router's lock.
+ */
 final class Slots {
     private final List<Connection> connections;
     /**
@@ -56,7 +59,7 @@ final class Slots {
         return slot == Reply.NO_SLOT ? null : holders[slot];
     }
 
-    /** Ends the back-off of the connections that may lead to the slot. */
+    /** Shortens the reconnect delay of the slot's connection, and of every connection whose slot is still unknown. */
     void hurry(int slot) {
         for (Connection connection : connections) {
             if (connection == holders[slot] || !greeted.contains(connection)) {

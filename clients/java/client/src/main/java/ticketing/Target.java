@@ -17,7 +17,7 @@ final class Target {
         SYSTEM,
         CA,
         INSECURE,
-        /** {@code SYSTEM}, unless another source names a CA file. */
+        /** TLS with certificate checks. Acts as {@code SYSTEM}, unless another source of settings names a CA file. */
         VERIFIED
     }
 

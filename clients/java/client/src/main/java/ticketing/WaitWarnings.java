@@ -7,8 +7,8 @@ import java.util.function.Consumer;
 import java.util.function.Supplier;
 
 /**
- * Logs a warning when no server is queueing a long wait. Without it, a program that can't reach its servers could look
- * like a healthy standby for days.
+ * Logs a warning when an acquire with a long wait isn't queued on any server. Without the warning, a program that can't
+ * reach its servers could look like a healthy standby for days.
  */
 final class WaitWarnings {
     private final long delayNanos;

@@ -57,8 +57,8 @@ public final class TicketingExtension implements ParameterResolver, AfterEachCal
     }
 
     /**
-     * Returns the server of this test or its class, starting one if needed. The lock is for parallel tests, which may
-     * resolve their constructor's parameters at the same time.
+     * Returns the server of this test or its class, starting one if needed. Synchronizes on the context, because
+     * parallel tests may resolve their constructor's parameters at the same time.
      */
     private TestServer server(ExtensionContext context) {
         synchronized (context) {

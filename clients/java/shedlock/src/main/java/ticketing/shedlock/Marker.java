@@ -14,12 +14,15 @@ import ticketing.internal.Turns;
  * exits. Only the holder of the job's lock acquires this marker.
  */
 final class Marker {
-    /** The marker's shortest lease, which leaves time for the grant to arrive. A timer ends a shorter minimum. */
+    /**
+     * The marker's shortest lease, which leaves time for the grant to arrive. If {@code lockAtLeastFor} is shorter, a
+     * timer releases the marker early.
+     */
     private static final long LEASE_SECONDS_MIN = 5;
 
     private static final long LEASE_SECONDS_MAX = 250;
 
-    /** The server keeps a key for an eighth longer than its lease. */
+    /** Divides a lease to give the server's safety margin: the server keeps a key an eighth longer than its lease. */
     private static final long MARGINS_PER_LEASE = 8;
 
     private final Broker broker;
@@ -28,11 +31,13 @@ final class Marker {
     private Ticket ticket;
     private Future<?> timer;
     /**
-     * When {@code lockAtLeastFor} was due to end at the time {@link #ticket} was acquired, by
-     * {@link System#nanoTime()}.
+     * The end of {@code lockAtLeastFor} for which {@link #ticket} was acquired, as a {@link System#nanoTime()} value.
      */
     private long plannedEnd;
-    /** How far the end may move from {@link #plannedEnd} before the marker has to be acquired again. */
+    /**
+     * How far the end of {@code lockAtLeastFor} may move from {@link #plannedEnd} before the marker has to be acquired
+     * again.
+     */
     private long marginNanos;
 
     Marker(Broker broker, String lockKey) {

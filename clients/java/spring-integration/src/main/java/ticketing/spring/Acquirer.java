@@ -13,7 +13,10 @@ final class Acquirer {
     /** When the broker has too many pending calls, a caller waits at least this long for its turn before failing. */
     private static final Duration TURN_WAIT_MIN = Duration.ofSeconds(5);
 
-    /** The longest wait for a turn. It prevents a deadlock if all pending calls are waiting for the caller's lock. */
+    /**
+     * The longest that a caller waits for its turn when the broker has too many pending calls. This limit prevents a
+     * deadlock if all those calls are waiting for a lock that the caller holds.
+     */
     private static final Duration TURN_WAIT_MAX = Duration.ofSeconds(255);
 
     /** The longest wait that {@link AcquireOptions#of} accepts. Anything longer needs {@code withWaitMax}. */

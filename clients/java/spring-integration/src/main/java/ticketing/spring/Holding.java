@@ -43,7 +43,8 @@ final class Holding {
     }
 
     /**
-     * Starts tracking a lock. The ticket must be fresh, because {@code holdMax} counts from its current lease's start.
+     * Starts tracking a lock. Call this right after the acquire, because {@code holdMax} is counted from the start of
+     * the ticket's current lease.
      */
     static Holding begin(Ticket ticket, Duration lease, Duration holdMax, Duration ttl) {
         Holding holding = new Holding(ticket, ticket.validBeforeNanoTime() + holdMax.minus(lease).toNanos());

@@ -54,7 +54,8 @@ public final class TicketingLockRegistry
     }
 
     /**
-     * Checks that this thread still holds the lock, and removes its time to live. It then lasts until {@code holdMax}.
+     * Checks that this thread still holds the lock, and removes the lock's time to live. The lock then lasts until
+     * {@code unlock} or {@code holdMax}.
      *
      * @throws IllegalStateException if this thread does not hold the lock, or has lost it
      */
