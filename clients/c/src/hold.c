@@ -5,7 +5,10 @@
 #include "lease.h"
 #include "loop.h"
 
-/* Each renewal has its own attempts, so that a late answer to one is never taken for the answer to the next. */
+/*
+ * One renewal of a lease, which is sent and retried like a release. Each renewal is a separate object, so that a late
+ * answer to an earlier renewal can't confirm the current one.
+ */
 typedef struct renewal {
     release release;
     /* The hold being renewed, or NULL once it has stopped. */
@@ -103,7 +106,10 @@ static void renewal_ended(release *release, ticketing_status status) {
     }
 }
 
-/* Returns a renewal's deadline. It is recomputed for each attempt, because a suspension moves the lease's end. */
+/*
+ * Returns a renewal's deadline. It is recomputed for each attempt, because suspending the machine moves the lease's
+ * end.
+ */
 static int64_t deadline_of(const release *release) {
     const hold *hold = ((const renewal *)release)->hold;
     return hold->confirmed != NULL ? hold->first.at + RELEASE_WINDOW : ticket_valid_before(hold->ticket);

@@ -17,7 +17,10 @@ typedef struct hold {
     ticketing_ticket *ticket;
     int64_t lease;
     int64_t length_max;
-    /* When the first renewal began, and how much time the monotonic clock has missed in suspensions since then. */
+    /*
+     * `first` is when the first renewal began. `missed` is the time since then that the monotonic clock didn't count,
+     * because the machine was suspended.
+     */
     moment first;
     int64_t missed;
     /* The renewal in progress (NULL between renewals), and when the latest renewal began. */
@@ -30,7 +33,10 @@ typedef struct hold {
 } hold;
 
 void hold_init(hold *hold, ticketing_ticket *ticket, int64_t length_max);
-/* Sends the first renewal of a lock that was just granted. Calls back once, unless the hold is stopped before. */
+/*
+ * Sends the first renewal of a lock that was just granted. Calls `confirmed` once with the result, unless the hold is
+ * stopped first.
+ */
 void hold_begin(hold *hold, hold_confirmed confirmed, void *context);
 /* Stops renewing, and ignores outstanding answers. The current lease stays valid until it ends. Idempotent. */
 void hold_stop(hold *hold);

@@ -1,8 +1,9 @@
 /*
  * A latch lets one thread wait until another opens it. The waiter may destroy the latch as soon as it sees it open.
  *
- * 64-bit Linux uses a futex, because a condition variable needs twice the system calls, and its waiter often wakes only
- * to wait for the mutex. 32-bit Linux doesn't, because the kernel's timespec may differ from the C library's.
+ * On 64-bit Linux, the latch is a futex, because a condition variable needs twice the system calls, and its waiter
+ * often wakes only to wait for the mutex. 32-bit Linux uses a condition variable, because the kernel's timespec may
+ * differ from the C library's there.
  */
 #ifndef TICKETING_LATCH_H
 #define TICKETING_LATCH_H
@@ -27,7 +28,7 @@ void latch_destroy(latch *latch);
 /* Opens the latch. The caller's earlier writes are visible to any thread that sees the latch open. */
 void latch_open(latch *latch);
 int latch_is_open(latch *latch);
-/* Waits at most until this time on the monotonic clock. Returns whether the latch is open. */
+/* Waits for the latch to open, at most until `deadline` on the monotonic clock. Returns whether it is open. */
 int latch_wait_until(latch *latch, int64_t deadline);
 
 #endif

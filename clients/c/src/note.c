@@ -8,7 +8,10 @@ static uint64_t microseconds_at_least(int64_t time, uint64_t least) {
 }
 
 static size_t frame(request *note, uint64_t id, int64_t now, uint8_t bytes[REQUEST_SIZE_MAX]) {
-    /* First-send timestamps are bumped to keep them unique, so the latest one can be ahead of the clock. */
+    /*
+     * The timestamps of acquires' first attempts are bumped to keep them unique, so the latest can be ahead of the
+     * clock. Don't report a current time that is earlier than that timestamp.
+     */
     return protocol_note(bytes, id, note->first, microseconds_at_least(now, *note->connection->first_last));
 }
 

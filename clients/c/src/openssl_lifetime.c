@@ -16,7 +16,10 @@ static void pin_shared_object(void) {
     }
 }
 
-/* pthread_once could deadlock here: a plug-in's constructor would wait for it while holding the loader's lock. */
+/*
+ * Uses a flag, because pthread_once could deadlock: a plug-in's constructor could wait in pthread_once while holding
+ * the dynamic loader's lock, which the initializing thread needs for dlopen.
+ */
 void openssl_lifetime_extend(void) {
     static int is_extended;
     if (!__atomic_load_n(&is_extended, __ATOMIC_ACQUIRE)) {

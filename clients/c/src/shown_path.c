@@ -29,7 +29,7 @@ static const char *skip_any(const char *text, const char *set) {
     return text;
 }
 
-/* Ignores white space inside the mark, because Base64 is often wrapped across lines. */
+/* Whether `text` begins with `mark`. Skips white space within the match, because Base64 is often line-wrapped. */
 static int begins_with_mark(const char *text, const char *mark) {
     while (*mark != 0 && *text == *mark) {
         text = skip_any(text + 1, SPACES "\n");

@@ -2,7 +2,7 @@
 #ifndef TICKETING_SHOWN_PATH_H
 #define TICKETING_SHOWN_PATH_H
 
-/* Returns the path, or a static note if the path doesn't exist and looks like PEM text or a generated token. */
+/* Returns the path, or a static placeholder if the path doesn't exist and looks like PEM text or a generated token. */
 const char *shown_path(const char *path);
 
 #endif

@@ -12,7 +12,10 @@ void silence_asked(connection *connection, int64_t now);
 void silence_heard(connection *connection);
 /* Starts a liveness check if a request is unanswered. Called when another node announces itself as the leader. */
 void silence_suspect(connection *connection);
-/* Called when another connection has been silent from `since` on. Closes this one if it was silent for as long. */
+/*
+ * Called when another connection has been silent from `since` on. Closes `connection` too if it has received nothing
+ * after that time, unless it isn't usable or its server doesn't support withdrawals.
+ */
 void silence_share(connection *connection, int64_t since);
 
 #endif

@@ -9,8 +9,8 @@ char *text_trim(char *text);
 /* Like text_trim, but also removes one pair of surrounding quotes, and trims the text inside them. */
 char *text_bare(char *text);
 /*
- * Splits *rest in place at the first `separator`, and returns the part before it. Sets *rest to the part after it, or
- * to NULL if there is no separator.
+ * Splits *rest in place at the first `separator`, and returns the first part. Sets *rest to the remainder, or to NULL
+ * if there is no separator.
  */
 char *text_take(char **rest, char separator);
 /* Wipes `size` bytes of a buffer that may contain a token, and frees it. Does nothing if `text` is NULL. */

@@ -29,7 +29,7 @@ TICKETING_API ticketing_test_server *ticketing_test_server_start(const char *pro
                                                                  unsigned flags, char *error, size_t size);
 /* Returns the URL, for ticketing_options_set_url or for TICKETING_URL. Valid until the server is stopped. */
 TICKETING_API const char *ticketing_test_server_url(const ticketing_test_server *server);
-/* Returns a new broker for this server, or NULL if it cannot be created. The server owns it, so don't free it. */
+/* Returns a new broker for this server, or NULL on failure. Don't free the broker: stopping the server does that. */
 TICKETING_API ticketing_broker *ticketing_test_server_broker(ticketing_test_server *server);
 /*
  * Frees the server's brokers, then stops and frees the server. The process is killed if it hasn't exited after 5 s.
