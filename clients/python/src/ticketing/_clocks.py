@@ -16,7 +16,7 @@ _ROUNDING_SECONDS_MAX: Final = 0.001
 def _unfrozen(name: str) -> Callable[[], float]:
     """Return the real time.<name> function, even if freezegun is active now or later.
 
-    freezegun replaces the time functions among modules' attributes, so hide ours in a partial.
+    freezegun replaces module attributes that are time functions, but doesn't look inside a partial.
     """
     return partial(getattr(sys.modules.get("freezegun.api"), f"real_{name}", getattr(time, name)))
 
@@ -33,7 +33,7 @@ def wall() -> float:
     """Return the real wall-clock time, even while time-machine is patching time.time()."""
     hatch = getattr(sys.modules.get("time_machine"), "escape_hatch", None)
     if hatch is not None and hatch.is_travelling():
-        with contextlib.suppress(ValueError):  # Another thread has ended the travel.
+        with contextlib.suppress(ValueError):  # Another thread has just stopped time-machine.
             return float(hatch.time.time())
     return _time()
 

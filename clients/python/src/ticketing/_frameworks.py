@@ -18,8 +18,8 @@ class CeleryTask(NamedTuple):
     """One attempt at a Celery task. All attempts share the task's id, even on different workers."""
 
     id: str
-    #: Whether this attempt is a retry that hasn't started the job yet. A retry may repeat a failed
-    #: run only once.
+    #: Whether this attempt is a retry that hasn't started the job yet. If the retry calls the job a
+    #: second time, that call is treated as an ordinary run.
     is_retry: bool
     #: The keys of the jobs that this attempt has started.
     begun_jobs: set[str]

@@ -41,7 +41,7 @@ CLIENT_NAME_SIZE_BYTES_MAX: Final = 96
 #: Longest host name in the default client name, so that the process id always fits.
 CLIENT_NAME_HOST_SIZE_BYTES_MAX: Final = 64
 
-#: The port of an address that has none.
+#: The port to use if an address doesn't specify one.
 PORT_DEFAULT: Final = 5225
 CA_FILE_SIZE_BYTES_MAX: Final = 4 << 20
 TOKEN_FILE_SIZE_BYTES_MAX: Final = 256 << 10
@@ -104,7 +104,7 @@ class Timing:
     session_long: float = 1.0
     #: Time for an acquire with wait 0 to find a server that accepts it.
     immediate_find: float = 5.0
-    #: A probe is sent if no reply has shown for this long that an acquire is still queued.
+    #: Time between probes while an acquire is waiting and no other replies arrive.
     probe_pause: float = 1.0
     #: How long an acquire's reply may take beyond its wait, and how long a probe's reply may take.
     answer_grace: float = 5.0

@@ -23,7 +23,7 @@ INDETERMINATE: Final = ord("I")
 REFUSED: Final = ord("E")
 LEADER: Final = ord("L")
 
-#: "No leader known" in replies, and single mode in a hello.
+#: The slot number that means "no known leader" in a reply, and "single server" in a hello.
 NO_SLOT: Final = 255
 NOT_ACTIVE: Final = 3
 NO_LEADER: Final = 4
@@ -76,7 +76,8 @@ _ALL: Final = ACQUIRES | RELEASES
 #: for the start of later leases. They say nothing about the leader. BEHAVIOUR.md, "Lease".
 PROOFS: Final = _ALL | {NOT_HELD, TIMED_OUT}
 _NONE: Final = frozenset[int]()
-#: The kinds of request that each reply can answer, besides the one of the same letter.
+#: The request opcodes that a reply may answer, by the reply's opcode. Successful replies aren't
+#: listed, because they repeat their request's opcode. For REFUSED, see _REFUSABLE.
 _ANSWERS: Final = {
     NOT_HELD: RELEASES,
     TIMED_OUT: ACQUIRES,
@@ -174,7 +175,7 @@ def decode_reply(data: bytes, offset: int, voters: int) -> tuple[int, int, int, 
 
     Returns the opcode, the request id, the value and the next offset. The value is the token of a
     grant, the slot of MOVED and LEADER, or the code of REFUSED. LEADER has the request id 0. voters
-    is the number of slots, or 0 in single mode.
+    is the number of nodes in the cluster, or 0 for a single server.
     """
     if offset == len(data):
         return None
@@ -226,7 +227,7 @@ def _check_byte(op: int, value: int, voters: int) -> None:
 class Identity(NamedTuple):
     """The server or cluster that the client expects in the handshake."""
 
-    #: The number of slots, or 0 for a single server.
+    #: The number of nodes in the cluster, or 0 for a single server.
     voters: int
     fingerprint: bytes
 
@@ -241,7 +242,10 @@ class Identity(NamedTuple):
         return cls(voters, fingerprint)
 
     def proof(self, hello: bytes, token: bytes) -> bytes:
-        """Check the server's hello and return the proof. Protocol, "Connection"."""
+        """Check the server's hello, and return an HMAC that proves we know the client token.
+
+        Protocol, "Connection".
+        """
         magic, version, mode, slot = struct.unpack_from(">8sHBB", hello)
         if magic != _MAGIC:
             raise ProtocolError(

@@ -243,7 +243,10 @@ class run_once:  # noqa: N801 - It is used as a decorator.
     def _keep_claim(
         self, task: CeleryTask, claim: BaseTicket | None, marker: BaseTicket | None
     ) -> bool:
-        """Keep the claim and return True. Without one, release any new marker and return False."""
+        """Hold the task's claim (see _mark()) for hold_min, and return whether the job may run.
+
+        If `claim` is None, the job is skipped, so release any marker that this run has taken.
+        """
         if claim is not None:
             self._keep(claim)
             task.begun_jobs.add(self._key)
@@ -254,7 +257,7 @@ class run_once:  # noqa: N801 - It is used as a decorator.
     def _job_request(self, task: CeleryTask | None) -> LockRequest:
         """Return the request for the job's lock.
 
-        A retry waits for the lock, because Celery may start it before the failed run has released.
+        A retry waits for the lock, because the failed run may not have released it yet.
         """
         is_retry = task is not None and task.is_retry
         return self._job._replace(wait=self._job.lease) if is_retry else self._job
@@ -342,7 +345,8 @@ class run_once:  # noqa: N801 - It is used as a decorator.
         def ended() -> None:
             if self._marker.hold_max and monotonic() < limit.ends_at:
                 log_loss(marker)
-            # Use an empty context, because the loop's timer may have inherited an unrelated call's.
+            # Use an empty context, because this callback may have inherited the context variables
+            # of an unrelated call from the event loop's timer.
             Context().run(marker.abandon)
 
         marker.on_lease_end(ended)

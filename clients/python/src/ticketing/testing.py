@@ -83,7 +83,7 @@ class DevServer:
         self._owner = Owner()
         self._brokers: list[Broker] = []
 
-        # A file never blocks the server, as a full pipe would.
+        # Send the server's stderr to a file, because a full pipe would block the server.
         with tempfile.TemporaryFile() as log:
             try:
                 self._process = subprocess.Popen(
@@ -150,7 +150,7 @@ class DevServer:
     def _first_line(self) -> str | None:
         """Return the server's first line of output, "" if it closed stdout, or None on timeout."""
         lines: queue.Queue[bytes] = queue.Queue()
-        # Windows cannot wait for a pipe with a time limit.
+        # Read in a thread, because Windows can't wait for a pipe with a timeout.
         threading.Thread(
             target=_read_output, args=(self._process.stdout, lines), name=_PROGRAM, daemon=True
         ).start()
@@ -209,8 +209,8 @@ _REMEDY: Final = f"run `pip install {_PROGRAM}`, put it on the PATH, or name it 
 
 def _find_program() -> str:
     name = f"{_PROGRAM}.exe" if sys.platform == "win32" else _PROGRAM
-    # The scripts of an environment are not on the PATH unless it is activated. The package's
-    # record also knows other places, such as that of `pip install --user`.
+    # A virtual environment's scripts are on the PATH only while it is activated. The package's list
+    # of installed files also covers other locations, as after `pip install --user`.
     places = [os.path.join(sysconfig.get_path("scripts"), name)]
     with contextlib.suppress(importlib.metadata.PackageNotFoundError):
         files = importlib.metadata.files(_PROGRAM) or ()

@@ -26,7 +26,7 @@ class Connector(Protocol):
 
 
 class Dialer:
-    """Tries the addresses of a connection in their order. A slow one does not hold up the next."""
+    """Tries a host's IP addresses in order. Attempts overlap if an address is slow to answer."""
 
     def __init__(
         self,

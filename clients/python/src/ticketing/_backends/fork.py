@@ -118,7 +118,7 @@ _GUARDS: Final[dict[Process, ForkGuard]] = {}
 
 
 def fork_guard() -> ForkGuard:
-    """Return the guard of this process."""
+    """Return this process's ForkGuard, creating it on first use."""
     process = current_process()
     return _GUARDS.get(process) or _GUARDS.setdefault(process, ForkGuard())
 

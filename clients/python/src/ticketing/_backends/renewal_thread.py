@@ -27,7 +27,7 @@ class RenewalThread:
     """
 
     def __init__(self, engine: Engine, settings: Settings, loop: asyncio.AbstractEventLoop) -> None:
-        """Start the thread for the holds of the loop's engine."""
+        """Start a thread that watches the long holds of `engine`, which runs in `loop`."""
         self._served = engine
         self._loop = loop
         settings = dataclasses.replace(settings, listener=None)

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-# getaddrinfo() would import this in the broker's thread. A fork at that moment would find the
-# import locked for ever.
+# getaddrinfo() would import this in the broker's thread. If the process forked during that import,
+# the module's import lock would stay locked in the child.
 import encodings.idna  # noqa: F401
 import socket
 import threading
@@ -15,10 +15,10 @@ from .fork import fork_guard
 
 
 def look_up(address: Address, done: Callable[[Found], None]) -> None:
-    """Find the addresses of a host. done is called in this thread or in another one.
+    """Resolve a host, and pass its addresses or the error to `done`, possibly in another thread.
 
-    A look-up can take long, and nothing can stop it. So each has a daemon thread, for which neither
-    close() nor the end of the program waits.
+    A DNS lookup can be slow and can't be cancelled. So it runs in a daemon thread, which delays
+    neither close() nor the program's exit.
     """
     numeric = _found(address, socket.AI_NUMERICHOST)
     if not isinstance(numeric, Exception):

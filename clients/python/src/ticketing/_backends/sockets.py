@@ -7,10 +7,10 @@ import os
 import socket
 from weakref import WeakSet
 
-#: Options for TCP keepalive, as far as the platform has them: a connection that the network has
-#: forgotten ends after 35 s, instead of more than 2 h.
+#: TCP keepalive options, which are set where the platform supports them. They detect a dead idle
+#: connection after 35 s, instead of more than 2 h.
 _KEEPALIVE = {
-    "TCP_KEEPIDLE" if hasattr(socket, "TCP_KEEPIDLE") else "TCP_KEEPALIVE": 20,  # As on macOS.
+    "TCP_KEEPIDLE" if hasattr(socket, "TCP_KEEPIDLE") else "TCP_KEEPALIVE": 20,  # macOS's name.
     "TCP_KEEPINTVL": 5,
     "TCP_KEEPCNT": 3,
 }

@@ -26,7 +26,7 @@ _MODULE_OPTION: Final = re.compile("-[bBdEiIOPqRsStuvx]*m(.*)")
 
 
 def choose_client_name(option: str | None) -> ClientName:
-    """Take the name from the option, or else from the variable, or else use the default."""
+    """Use the client_name option, or else TICKETING_CLIENT_NAME, or else host/pid/program."""
     if option is not None:
         name = check_client_name(option, "client_name")
     elif (variable := os.environ.get(CLIENT_NAME)) is not None:
@@ -76,7 +76,7 @@ def _host() -> str:
 def _program() -> str:
     """Return the main module or script, or the interpreter if there is none, as with -c.
 
-    The name is not taken from sys.argv, because a program may put a title with arguments there.
+    The name is not taken from sys.argv, because a process title set there may contain arguments.
     """
     # In a child that multiprocessing has spawned, the main module is called __mp_main__.
     main = sys.modules.get("__mp_main__") or sys.modules.get("__main__")

@@ -14,7 +14,10 @@ _GENERATED_TOKEN: Final = re.compile(r"""[\s"'\ufeff]*[0-9A-Fa-f]{64}[\s"'\ufeff
 
 
 def refuse_secret(name: str, path: str | os.PathLike[str]) -> None:
-    """Raise if the path is a secret. Call this before open(), whose error would quote the path."""
+    """Raise InvalidInputError if the path doesn't exist and looks like PEM text or a token.
+
+    Call this before open(), whose error would quote the path.
+    """
     text = os.fsdecode(path)
     joined = "".join(text.split())  # Base64 is often wrapped across lines.
     has_pem = any(mark in joined for mark in _PEM_MARKS)

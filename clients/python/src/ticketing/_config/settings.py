@@ -45,7 +45,7 @@ class Address(NamedTuple):
     port: int
 
     def __str__(self) -> str:
-        """Return the address as in the settings."""
+        """Return "host:port", with an IPv6 address in brackets."""
         return f"[{self.host}]:{self.port}" if ":" in self.host else f"{self.host}:{self.port}"
 
 
@@ -64,7 +64,7 @@ class Settings:
 
     @property
     def voters(self) -> int:
-        """Number of slots; 0 in single mode."""
+        """The number of nodes in the cluster, or 0 for a single server."""
         return 0 if self.domain.fingerprint is None else len(self.addresses)
 
     def server_name(self, address: Address) -> str:
@@ -149,7 +149,7 @@ def refuse_semicolons(addresses: str) -> None:
 
 
 def _bytes(name: str, value: object) -> bytes:
-    """Convert a value to bytes. It must not be an int: bytes(32) is 32 zeros."""
+    """Convert a str or bytes-like value. An int is refused, because bytes(32) would be 32 zeros."""
     if isinstance(value, str):
         # os.environ represents bytes that aren't valid UTF-8 as surrogates.
         return value.encode(errors="surrogateescape")
@@ -275,7 +275,7 @@ def turn_seconds(wait: float) -> float:
 
 
 class Terms(NamedTuple):
-    """The checked times of an acquire. Wait and lease are whole seconds."""
+    """The validated durations of an acquire. Wait and lease are whole seconds."""
 
     wait: int
     lease: int
@@ -297,7 +297,7 @@ def check_terms(
     hold_max: float | None = None,
     wait_max: float | None = None,
 ) -> Terms:
-    """Check the times of an acquire. Rounds the wait up."""
+    """Validate the durations of an acquire. The wait is rounded up, unless it is an ExactWait."""
     try:
         return _check_terms(wait, lease, budget, hold_max, wait_max)
     except TypeError as error:
@@ -324,7 +324,7 @@ def _check_wait(wait: float | None, wait_max: float | None) -> int:
     return math.ceil(seconds)
 
 
-@functools.lru_cache(typed=True)  # Most calls of a program use the same few times.
+@functools.lru_cache(typed=True)  # Most programs reuse the same few durations.
 def _check_terms(
     wait: float | None, lease: float, budget: float, hold_max: float | None, wait_max: float | None
 ) -> Terms:

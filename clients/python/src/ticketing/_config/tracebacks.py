@@ -28,7 +28,10 @@ def hides_variables(function: F) -> F:
 
 
 def _clear_frames(error: BaseException | None, callers_error: BaseException | None) -> None:
-    """Clear a chain of errors, but stop at the error that the caller was already handling."""
+    """Clear the local variables in the tracebacks of `error` and the errors that led to it.
+
+    Stop at `callers_error`, which the caller was already handling.
+    """
     while error is not None and error is not callers_error:
         traceback.clear_frames(error.__traceback__)
         error = error.__context__

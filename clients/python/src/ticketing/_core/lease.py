@@ -31,7 +31,8 @@ class Grant:
     def valid_before(self) -> float:
         """Return the end of the lease. It moves earlier if the machine was suspended."""
         monotonic, wall = self._clocks
-        # In this order, a delay between the two readings does not look like a suspension.
+        # Read the wall clock first, so that a delay between the two readings doesn't look like a
+        # suspension.
         suspended = wall() - monotonic() - self._lead
         if suspended > SUSPENSION_SECONDS_MIN:
             self._valid_before = min(self._end - suspended, self._valid_before)

@@ -42,7 +42,7 @@ class Prober:
             self._timers.set(self, now + self._timers.timing.probe_pause)
 
     def expired(self, now: float) -> None:
-        """Send a probe if it is needed, or look for an answer to the last one."""
+        """Send a probe if one is due, or start a liveness check if the last probe timed out."""
         self._watches = False
         pause = self._timers.timing.probe_pause
         session = self._watched.session

@@ -41,13 +41,14 @@ class ReleaseCall:
         granted_at: float,
         context: Context | None,
     ) -> None:
-        """Create a release with the loop that sends it."""
+        """Create a release. `loop` is the RetryLoop that will send its requests."""
         self._owner = owner
         self._loop = loop
         self._background = background
         self.keys = keys
         self.granted_at = granted_at
-        #: The first caller's context. It is dropped at the end, because it may refer to tickets.
+        #: The first caller's context. It is dropped when the release ends, because its variables
+        #: could keep tickets alive.
         self.context = context
 
         #: True if the lock was released, False if it was no longer held, and None while pending or

@@ -47,7 +47,7 @@ class Request(Protocol):
         """Handle the reply. `since` is a lower bound for when the server decided it."""
 
     def lost(self, session: Session[Request] | None, now: float) -> None:
-        """Handle the loss of the connection. Without a session, the request was not sent."""
+        """Handle the loss of the connection. `session` is None if the request wasn't sent."""
 
 
 class Pauses:

@@ -72,9 +72,10 @@ class Router:
         self._last_enqueue_time = 0
 
         self._leader: int | None = None
-        #: The slot in the last MOVED or LEADER. It stays when that node cannot be reached.
+        #: The leader's slot according to the last MOVED or LEADER reply. Unlike _leader, it is kept
+        #: when that node can't be reached.
         self.named_leader: int = wire.NO_SLOT
-        #: The position of the connection that took the last request, or of the next one in turn.
+        #: The index of the connection to try first when no known leader is connected.
         self._turn = 0
         #: The cached result of choose(), or None if it must be recomputed.
         self._current: Connection | None = None
@@ -105,12 +106,12 @@ class Router:
         self._waiting[call] = None
 
     def stop_waiting(self, call: WaitingCall) -> None:
-        """Remove a call, if it waits."""
+        """Remove a call from the queue of calls that are waiting for a connection."""
         if self._waiting:
             self._waiting.pop(call, None)
 
     def waiting_calls(self) -> list[WaitingCall]:
-        """Return the calls that wait, in the order in which they began."""
+        """Return the calls that are waiting for a connection, oldest first."""
         return sorted(self._waiting, key=attrgetter("began_at"))
 
     def next_enqueue_time(self, now: float) -> int:
@@ -165,7 +166,10 @@ class Router:
     # Events from the connections.
 
     def claim(self, connection: Connection, slot: int) -> None:
-        """Give a connection the slot of its hello. Raises ProtocolError if the slot is in use."""
+        """Assign a connection the cluster slot that its server announced in the hello.
+
+        Raises ProtocolError if another usable connection has that slot.
+        """
         connection.slot = None
         if (other := self._with_slot(slot)) is not None:
             if other.phase is Phase.USABLE:

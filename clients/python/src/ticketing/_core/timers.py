@@ -28,7 +28,7 @@ class TimerOwner(Protocol):
 
 
 class Timers:
-    """The deadlines of all owners.
+    """An engine's deadlines, with at most one for each TimerOwner.
 
     Nearly all deadlines are cancelled long before they pass, so they aren't kept sorted. Instead,
     expire() scans them all when the earliest may have passed.

@@ -126,7 +126,7 @@ class Withdrawals:
         self._kept.discard(acquire)
 
     def close(self) -> None:
-        """End all withdrawals, and begin no more. No caller waits for their acquires."""
+        """Stop all withdrawals for good. Their acquires have ended, so no caller is told."""
         self._closed = True
         while self._pending:
             if isinstance(withdrawal := self._pending.pop(), RetryLoop):
