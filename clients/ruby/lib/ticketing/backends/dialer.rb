@@ -85,7 +85,7 @@ module Ticketing
 
     private
 
-    # Returns whether the socket is connecting.
+    # Starts connecting to one IP address. Returns false if the attempt failed immediately.
     def start(address, now)
       socket = Socket.new(address.afamily, :STREAM)
       Fork::SOCKETS[socket] = true

@@ -34,7 +34,8 @@ module Ticketing
       @timers.set(self, now + CHECK_PAUSE_SECONDS) if @expected
     end
 
-    # Continues the checks without the engine's timers, because work can go on after the broker has closed.
+    # Keeps checking the queue's progress in a thread, because the engine's timers stop when the broker
+    # closes, while the program may still be working.
     def outlive_engine
       return if @waiting.empty?
 
@@ -52,8 +53,8 @@ module Ticketing
 
     private
 
-    # Adds threads, up to twice as many, if the queue is moving too slowly. Since the last check, the threads
-    # should have taken one notice each plus one more, or all that were waiting if there were fewer.
+    # Adds spare threads, at most doubling the thread count, if the queue is moving too slowly. With n
+    # threads, the first n + 1 notices that were waiting at the last check should have left the queue by now.
     def check
       @spares = @spares.select(&:alive?)
       add_spares if @waiting.dup.any? { |notice| notice.equal?(@expected) }

@@ -11,7 +11,7 @@ module Ticketing
     class << self
       # Takes the name from the client_name option, then from TICKETING_CLIENT_NAME, then from the default.
       # @param option [String, nil]
-      # @return [Proc] returns the bytes for a new connection, or nil if the name is off. It is a Proc because
+      # @return [Proc] returns the client name's bytes, or nil if the name is "off". It is a Proc because
       #   the default has the process id, which changes in a fork
       def choose(option)
         given = option.nil? ? variable(ENV) : option

@@ -6,7 +6,7 @@ module Ticketing
   module MisplacedSecret
     # `-----BEGIN` in plain text, and in Base64 at each of the three possible byte alignments.
     PEM_MARKS = Regexp.union("-----BEGIN", "LS0tLS1CRUdJT", "0tLS0tQkVHSU", "tLS0tLUJFR0lO")
-    # A line with a token as `cluster new` and `openssl rand -hex 32` generate it.
+    # Matches a line of 64 hexadecimal digits, like the tokens from `cluster new` and `openssl rand -hex 32`.
     TOKEN_LINE = /\A[[:space:]"'\uFEFF]*\h{64}[[:space:]"'\uFEFF]*\z/
     # What an error message shows in place of a path that looks like a secret.
     HIDDEN = "(hidden: looks like PEM text or a token, but a path is expected)"

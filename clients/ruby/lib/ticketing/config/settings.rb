@@ -24,7 +24,7 @@ module Ticketing
   end
 
   # The validated durations of an acquire, in seconds. All but budget are whole numbers. long_wait is true if
-  # wait came from a positive wait_max, which may take several successive requests.
+  # wait came from a positive wait_max. Such a wait may need several successive requests.
   # @api private
   Terms = Struct.new(:wait, :lease, :budget, :hold_max, :long_wait)
 
@@ -198,7 +198,7 @@ module Ticketing
       end
 
       def check_lease(lease)
-        # Comparisons with NaN are false.
+        # Comparisons with NaN are false, so NaN is refused.
         return if lease >= Limits::LEASE_SECONDS_MIN && lease <= Limits::LEASE_SECONDS_MAX &&
                   (lease % 1).zero?
 

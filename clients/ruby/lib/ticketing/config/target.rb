@@ -51,7 +51,8 @@ module Ticketing
     def settings
       check
       token = self[:token_file] ? TokenFile.read(self[:token_file]) : self[:token]
-      # Broker.new strips one trailing newline. This token is already stripped, so add one for it to remove.
+      # Broker.new strips one trailing newline. This token is already stripped, so append a newline to keep it
+      # from being stripped twice.
       { token: token && "#{token}\r\n", tls: trust, **values.slice(:fingerprint, :server_name) }
     end
 

@@ -28,7 +28,8 @@ module Ticketing
       @ended_at || ends_at
     end
 
-    # Sends the first renewal, which shows whether the server allows long holds. The call gets its outcome.
+    # Sends the first renewal, which shows whether the server allows long holds. The outcome is passed to
+    # `call.renewed`.
     def confirm(call, now)
       @context.pending.add_hold(self)
       @renewal = Renewal.new(@context, self, call)

@@ -2,7 +2,7 @@
 
 module Ticketing
   # Keeps an acquire with wait_max waiting through outages, and warns about them. If the server refuses the
-  # client token, it fails the call with `give_up(error, now)` rather than retrying for days.
+  # client token, the call is ended with `give_up(error, now)` instead of retrying for days.
   # @api private
   class LongWait
     attr_accessor :timer
@@ -60,7 +60,8 @@ module Ticketing
 
     private
 
-    # Servers don't confirm that they have queued a request, so assume it if the request lasted long enough.
+    # Servers don't confirm that they have queued a request, so a request counts as queued if it stayed
+    # unanswered for at least `timing.taken`.
     def request_ended(request, now)
       @queued_until = now if now - request.sent_at >= @context.timing.taken
       check_outage(now)

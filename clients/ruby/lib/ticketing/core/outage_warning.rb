@@ -1,8 +1,9 @@
 # frozen_string_literal: true
 
 module Ticketing
-  # Warns when no server has queued a long wait for a while, because the caller would otherwise look like a
-  # healthy standby. All calls of a broker share one instance, which limits how often the broker warns.
+  # Warns when an acquire with wait_max has been in no server's queue for a while, because an outage would
+  # otherwise look like normal waiting. All calls of a broker share one instance, which limits how often the
+  # broker warns.
   # @api private
   class OutageWarning
     def initialize(router, callbacks, timing)

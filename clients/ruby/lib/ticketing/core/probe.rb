@@ -23,8 +23,8 @@ module Ticketing
       @timers.set(self, now + @timing.probe) unless @timer
     end
 
-    # Probes if the oldest acquire's lease would be counted from too long ago. The timer stops once no acquire
-    # is waiting.
+    # Sends a probe if the oldest acquire was last known to be waiting at least `timing.probe` ago, because
+    # its lease would be counted from that time. The timer stops once no acquire is waiting.
     def expired(now)
       return if @is_refused
 

@@ -5,7 +5,7 @@ module Ticketing
   # @api private
   class Setbacks
     def initialize
-      @named_leader = nil # The slot in the last MOVED, or NO_SLOT after NoLeader and NotActive.
+      @named_leader = nil # The leader's slot after a MOVED reply, or NO_SLOT after NoLeader or NotActive.
       @was_busy = false
       @went_silent = nil # The address of the last attempt, if its connection was closed as silent.
     end

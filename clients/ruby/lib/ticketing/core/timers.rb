@@ -22,7 +22,7 @@ module Ticketing
       entry = Entry.new(at, owner)
       owner.timer = entry
 
-      # Most new deadlines are the latest.
+      # A new deadline is usually later than all others, so it can be appended without a search.
       if @entries.empty? || @entries.last.at <= at
         @entries.push(entry)
       else

@@ -40,7 +40,7 @@ module Ticketing
     end
   end
 
-  # Withdraws an acquire over its own connection. One attempt is enough: if the connection is lost,
+  # Withdraws an acquire over the connection that sent it. One attempt is enough: if the connection is lost,
   # the acquire is lost too and gets a Withdrawal. No I/O.
   # @api private
   class OwnWithdrawal
@@ -76,10 +76,10 @@ module Ticketing
       @keys = keys
     end
 
-    # Takes over the request.
+    # Starts withdrawing the request, and takes the AcquireCall's place as the receiver of its reply.
     def begin(request)
       request.call = self
-      # An older server keeps the request in its queue, so it still counts as pending.
+      # A server too old for withdrawals keeps the request queued, so it still counts towards pending_limit.
       @context.pending.add_acquire(self) unless request.session.confirms_withdrawals
       OwnWithdrawal.new(@context.pending, request).begin
     end

@@ -8,7 +8,7 @@ module Ticketing
   class DevProcess
     START_SECONDS_MAX = 30
     STOP_SECONDS_MAX = 5
-    # The most that is kept of the first line of standard output, and of the tail of standard error.
+    # Size limit for the first line of standard output, and for the saved tail of standard error.
     TEXT_SIZE_BYTES_MAX = 16 << 10
 
     # @raise [SystemCallError] the program cannot be run
@@ -26,7 +26,7 @@ module Ticketing
     # @return [String, nil] the line, an empty String if the output ended first, or nil after a timeout
     def first_line
       line = @first.join(START_SECONDS_MAX)&.value
-      @waiter.join(STOP_SECONDS_MAX) if line&.empty? # Let it exit, so that #stop can't change its status.
+      @waiter.join(STOP_SECONDS_MAX) if line&.empty? # So that #stop's signal can't alter the exit status.
       line
     end
 
@@ -64,7 +64,7 @@ module Ticketing
     def signal(name)
       Process.kill(name, @waiter.pid) if @waiter.alive?
     rescue Errno::ESRCH
-      nil # It has just ended.
+      nil # The process has just exited.
     end
   end
 end
