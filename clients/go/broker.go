@@ -24,8 +24,8 @@ type Broker struct {
 	hintClock         hintClock
 	warnings          warningGate
 	calls             atomic.Int64 // How many calls of Acquire and AcquireSet are in progress.
-	retained          atomic.Int64 // Abandoned acquires that an older server may keep in its queue.
-	backgroundRetries atomic.Int32 // Releases and withdrawals that continue after their deadline.
+	retained          atomic.Int64 // How many abandoned acquires may still be queued at a server that can't withdraw.
+	backgroundRetries atomic.Int32 // How many releases and withdrawals are being retried after their deadline.
 
 	closing   chan struct{}   // Closed when Close begins.
 	closed    chan struct{}   // Closed when Close returns.
@@ -37,7 +37,7 @@ type Broker struct {
 
 	mu        sync.Mutex
 	isClosing bool
-	pending   int           // Releases and withdrawals that have not ended.
+	pending   int           // How many releases, withdrawals and probes Close would have to wait for.
 	isDrained bool          // The broker is closing, and no call, release or withdrawal is pending.
 	drained   chan struct{} // Closed when isDrained is set.
 }
@@ -97,7 +97,7 @@ func newBroker(settings *settings) *Broker {
 }
 
 func (b *Broker) addConnection(address string, identity wire.Identity) {
-	host, port, _ := net.SplitHostPort(address) // The settings have checked it.
+	host, port, _ := net.SplitHostPort(address) // newSettings has validated the address.
 	b.router.connections = append(b.router.connections, &connection{
 		broker:     b,
 		address:    address,

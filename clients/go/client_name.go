@@ -16,9 +16,9 @@ const (
 	clientNameOff = "off"
 )
 
-// WithClientName sets the name that operators see for this broker's locks: 1 to 96 bytes of UTF-8, or
-// "off" to send no name. Without this option, every constructor reads TICKETING_CLIENT_NAME, and if that
-// is not set, the name is host/pid/program. The server logs names, so put no secret into one.
+// WithClientName sets the name that operators see for this broker's locks: 1 to 96 bytes of UTF-8, or "off" to
+// send no name. Without this option, every constructor reads TICKETING_CLIENT_NAME, and if that is not set, the
+// name is host/pid/program. The server logs names, so don't include secrets.
 func WithClientName(name string) Option {
 	return func(s *settings) (err error) {
 		s.clientName, err = source("WithClientName").parseClientName(name)

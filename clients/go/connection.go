@@ -80,8 +80,8 @@ func (c *connection) run(ctx context.Context) {
 	}
 }
 
-// rest pauses before reconnecting. A leader hint ends the pause, but not before it has lasted
-// backoffMin. It returns false as soon as the context ends.
+// rest pauses before reconnecting. A signal on leaderHint cuts the pause short, but not below backoffMin. rest
+// returns false as soon as the context ends.
 func (c *connection) rest(ctx context.Context, pause time.Duration) bool {
 	select {
 	case <-c.leaderHint: // Discard a hint that arrived before the pause.
@@ -108,7 +108,7 @@ func wait(ctx context.Context, duration time.Duration, early <-chan struct{}) bo
 	}
 }
 
-// lead tells the connection that its node may be the leader.
+// lead shortens the connection's current back-off pause, because its node may be the leader.
 func (c *connection) lead() {
 	select {
 	case c.leaderHint <- struct{}{}:

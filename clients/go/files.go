@@ -33,7 +33,8 @@ func readStart(path string, sizeBytesMax int64) ([]byte, error) {
 	return io.ReadAll(io.LimitReader(file, sizeBytesMax))
 }
 
-// shownPath returns the path for an error, or hiddenPath if it doesn't exist and looks like a key or a token.
+// shownPath returns the path for an error, or hiddenPath if no such file exists and the path looks like PEM text
+// or a client token.
 func shownPath(path string) string {
 	if _, err := os.Stat(path); err == nil {
 		return path

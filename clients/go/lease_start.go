@@ -45,8 +45,8 @@ func (s *session) learn(r *request, reply wire.Reply) {
 	}
 }
 
-// sendProbe queues a probe: a request that withdraws itself, and so gets a reply without changing anything. The
-// caller holds the mutex.
+// sendProbe queues a probe: a withdrawal that names its own request id, and so gets a reply without changing
+// anything. The caller holds the mutex.
 func (s *session) sendProbe() {
 	s.probe = s.sendWithdrawal(0) // takeBatch replaces the 0 with the probe's own id.
 }

@@ -10,8 +10,8 @@ const (
 	pendingLimitDefault = 1024
 	pendingLimitMax     = 16_384
 
-	// connectionsSingle is the number of connections to a single server. If one breaks, the other
-	// still serves.
+	// connectionsSingle is the number of connections to a single server. If one connection breaks, requests use
+	// the other.
 	connectionsSingle = 2
 
 	// portDefault is the port of an address that has none.
@@ -29,7 +29,7 @@ const (
 	// addressCountMax limits how many of a host name's IP addresses are tried.
 	addressCountMax = 16
 	// backgroundRetryCountMax limits how many unconfirmed releases and withdrawals are retried in the
-	// background. Any others are dropped, which leaves their locks to expire.
+	// background. Those beyond the limit are dropped, which leaves their locks to expire.
 	backgroundRetryCountMax = 16_384
 
 	// suspensionMin is how far the wall clock must get ahead of the monotonic clock before the client assumes
@@ -75,7 +75,7 @@ type timing struct {
 	outage           time.Duration // A long wait logs a warning after this long without being queued by a server.
 	warningPause     time.Duration // The minimum time between a broker's outage warnings.
 	probe            time.Duration // How stale the lower bound for a waiting acquire's lease may get before a probe is sent.
-	releaseWindow    time.Duration // How long a release, first renewal or abandoned acquire's withdrawal has to be confirmed.
+	releaseWindow    time.Duration // The timeout of a release, a first renewal or an abandoned acquire's withdrawal.
 	releaseAttempt   time.Duration // How long to wait for a reply before resending a release, renewal or withdrawal.
 	backgroundWindow time.Duration // How long a release or withdrawal is retried in total, including in the background.
 	backgroundPause  time.Duration // The pause between background retries.

@@ -99,7 +99,7 @@ func WithTLS(config *tls.Config) Option {
 
 // WithPendingLimit sets how many acquires may be pending on the broker at once: 1 to 16,384, by default 1024.
 // Further acquires fail with [ErrClientCapacity]. A cancelled acquire does not count, unless the server is too
-// old to withdraw it. In that case, it counts until its reply arrives or its connection ends.
+// old to withdraw it. In that case, the acquire counts until its reply arrives or its connection ends.
 func WithPendingLimit(count int) Option {
 	return func(s *settings) error {
 		if count < 1 || count > pendingLimitMax {

@@ -11,8 +11,8 @@ import (
 )
 
 // outageWatch logs a warning if no server is queueing a long wait, because the outage would otherwise look like
-// normal waiting. It needs no mutex: the session uses it while the request is queued or sent, and the calling
-// goroutine at other times.
+// normal waiting. The watch needs no mutex: only the session uses it while the request is in stateQueued or
+// stateSent, and only the acquire's goroutine uses it at other times.
 type outageWatch struct {
 	broker   *Broker
 	key      string

@@ -9,8 +9,8 @@ import (
 	"ticketing.example/ticketing-client/internal/wire"
 )
 
-// hold renews the lease of a long hold. It does not refer to its ticket, so a forgotten ticket is
-// still collected.
+// hold renews the lease of a long hold. It does not refer to its ticket, so a forgotten ticket can still be
+// garbage-collected.
 type hold struct {
 	broker  *Broker
 	request wire.Request

@@ -23,7 +23,7 @@ type router struct {
 	preferred   atomic.Int32 // The index of the connection to try first if there is no usable leader.
 	leader      atomic.Int32 // The leader's slot, or noLeader.
 	namedLeader atomic.Int32 // The slot in the last Moved or Leader reply, even if that node has since disconnected.
-	refused     atomic.Bool  // The token was refused in the last handshake that got a verdict.
+	refused     atomic.Bool  // Whether the latest handshake result from any server was a refusal of the client token.
 
 	mu     sync.Mutex
 	usable chan struct{} // Closed and replaced when a connection becomes usable.
@@ -140,10 +140,10 @@ func (r *router) unreachable() error {
 }
 
 // whyUnserved explains why a request isn't being served. It returns a connection error if the leader or all
-// servers are unreachable, and otherwise refusal. Pass wire.NoSlot if the leader is unknown.
+// servers are unreachable, and otherwise the error passed as refusal. Pass wire.NoSlot if the leader is unknown.
 func (r *router) whyUnserved(leader uint8, refusal error) error {
 	if r.find(nil) == nil {
-		// Without a connection the last answer is out of date, and would hide the cause.
+		// All connections are down, so report that instead of a server's earlier refusal.
 		return r.unreachable()
 	}
 	if leader != wire.NoSlot {

@@ -80,7 +80,8 @@ func (s *slots) hurry(slot uint8, connections []*connection) {
 	}
 }
 
-// whyUnreachable says why the leader cannot be reached. It returns nil if a usable connection has its slot.
+// whyUnreachable says why the leader cannot be reached. slot is the leader's slot. The result is nil if the
+// leader's connection is usable.
 func (s *slots) whyUnreachable(slot uint8, connections []*connection) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -29,7 +29,7 @@ func (s *session) giveUp(r *request) requestState {
 	return state
 }
 
-// withdraw withdraws an acquire over its own connection, without waiting for the answer. The caller
+// withdraw withdraws an acquire over the connection that sent it, without waiting for the answer. The caller
 // holds the mutex.
 func (s *session) withdraw(r *request) {
 	if !s.confirmsWithdrawals {
@@ -92,7 +92,7 @@ func (s *session) withdrawLost(r *request) {
 		end := lostSent
 		result, finished := call.run(awaited)
 		if r.outage != nil {
-			call.began = time.Now() // A long wait can outlast the window for background retries, so restart it.
+			call.began = time.Now() // Restart timing.backgroundWindow, which a long wait may have used up.
 		}
 		if !finished {
 			call.deadline = call.began.Add(broker.settings.timing.releaseWindow)

@@ -18,8 +18,8 @@ const (
 	// retakeWait is how long the leader waits to reacquire the election key. A rival that got the key in between
 	// needs this time to see the guard and release the key.
 	retakeWait = 3 * time.Second
-	// freshMax is how long a new hold is reused instead of reacquired, so that jobs that are due together share
-	// it.
+	// freshMax is how long the leader keeps a new lock without reacquiring it, so that jobs that are due
+	// together share one acquire.
 	freshMax = 100 * time.Millisecond
 )
 
@@ -111,7 +111,7 @@ func (e *Elector) elect(ctx context.Context) error {
 	return nil
 }
 
-// take replaces the last hold, if there is one, with a new one.
+// take releases the election key if this scheduler has it, and then acquires the key as a new long hold.
 func (e *Elector) take(ctx context.Context, wait time.Duration) error {
 	_ = e.resign(ctx) // A failed release is already logged.
 

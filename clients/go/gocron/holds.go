@@ -19,8 +19,9 @@ const (
 	leaseMax     = 250 * time.Second
 	holdMaxMax   = 30 * 24 * time.Hour
 
-	// turnWaitMax is how long a job waits while the broker is at its pending limit. It is short, because a job
-	// that gets its lock after the minimum hold of another host's run would run twice.
+	// turnWaitMax is how long a job waits while the broker is at its pending limit. The wait is short because
+	// another host may be running the job. If the wait outlasted that run and its holdMin, this host would get
+	// the lock and run the job again.
 	turnWaitMax = 5 * time.Second
 	// turnPause is the delay between a job's attempts while the broker is at its pending limit.
 	turnPause = 10 * time.Millisecond

@@ -5,8 +5,8 @@ import "slices"
 // nameID is the id of the request that sends the client's name.
 const nameID = 1
 
-// Exchange numbers the requests of one session and matches replies to them. T identifies a request
-// to the caller. It is not safe for concurrent use.
+// Exchange numbers the requests of one session and matches replies to them. T is the type of the value that the
+// caller attaches to each request, called its owner. An Exchange is not safe for concurrent use.
 type Exchange[T any] struct {
 	voters           int
 	lastID           uint64
@@ -116,8 +116,8 @@ func (x *Exchange[T]) discardNameAnswer(reply Reply) error {
 	return nil
 }
 
-// Abandon ends the session and returns the owners of all requests without an answer, in the order of
-// sending.
+// Abandon forgets all unanswered requests, and returns their owners in the order in which the requests were
+// sent. Call it when the session has ended.
 func (x *Exchange[T]) Abandon() []T {
 	ids := make([]uint64, 0, len(x.outstanding))
 	for id := range x.outstanding {
