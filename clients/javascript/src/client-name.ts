@@ -15,7 +15,10 @@ const EVAL_FLAG = /^(?:-e|-p|-pe|--eval|--print)(?:=|$)/;
 /** pm2 starts one of these scripts, which loads the program. */
 const PM2_WRAPPER = /^ProcessContainer\w*\.js$/;
 
-/** Read when the module loads, because programs shift `process.argv` while they parse it. */
+/**
+ * The program's name. It is read when this module loads, because programs shift `process.argv`
+ * while they parse it.
+ */
 const PROGRAM = unlessDenied(programName);
 
 /**

@@ -19,7 +19,7 @@ export function now(): number {
   return monotonicNow();
 }
 
-/** A time on two clocks, in milliseconds. */
+/** One instant, read on both the monotonic and the wall clock, in milliseconds. */
 export interface Moment {
   readonly monotonic: number;
   readonly wall: number;
@@ -104,8 +104,8 @@ export class Alarm {
   #start(ms: number): void {
     this.#cancel = startTimer(
       () => this.#ringIfDue(),
-      // Add 1 ms, because a timer can fire that much early. Restarting it would change the order of
-      // alarms that are due together.
+      // Add 1 ms, because a timer can fire that much early. Restarting an early timer would change
+      // the order of alarms that are due together.
       Math.min(Math.max(0, Math.ceil(ms)) + 1, TIMER_MS_MAX),
       this.isAwaited,
     );

@@ -45,7 +45,10 @@ export interface ConnectionConfig {
 }
 
 export class Connection {
-  /** Present while the connection is usable: the handshake is done and the socket is open. */
+  /**
+   * The current session. It is only set while the connection is usable: the handshake is done and
+   * the socket is open.
+   */
   session: Session | undefined;
 
   readonly #config: ConnectionConfig;
@@ -75,7 +78,7 @@ export class Connection {
 
     const state = this.#awaitsFirstByte ? `no hello yet: ${NO_HELLO_HINT}` : "no answer yet";
     if (this.#lastFailure === undefined) return `${state}; ${STILL_CONNECTING_HINT}`;
-    // A server at its connection limit did send a hello last time, so the hint about a missing
+    // After a `NO_VERDICT` failure, the server is known to send hellos, so the hint about a missing
     // hello would mislead.
     return this.#awaitsFirstByte && this.#lastFailure !== NO_VERDICT
       ? state + before
@@ -117,8 +120,8 @@ export class Connection {
   }
 
   /**
-   * Waits before the next attempt to connect. The time is random, so that many clients do not come
-   * back together.
+   * Waits before the next attempt to connect. The delay is random, so that clients don't all
+   * reconnect at once.
    */
   async #pause(backOff: number): Promise<void> {
     this.#backOffEnd = new Once();
@@ -164,7 +167,7 @@ export class Connection {
   /** Sets the socket that `close` destroys. */
   #setSocket(socket: net.Socket): void {
     this.#socket = socket;
-    // The session waits for "close", which follows every error.
+    // Ignore errors here. They are handled at the "close" event, which follows every error.
     socket.on("error", () => undefined);
     if (this.#closing.happened) socket.destroy();
   }
@@ -235,7 +238,7 @@ export class Connection {
   }
 }
 
-/** Describes the end of a session for users. */
+/** Returns the message that tells users why a connection failed or ended. */
 function describe(error: unknown): string {
   const message = error instanceof Error ? error.message : String(error);
   const remedy =

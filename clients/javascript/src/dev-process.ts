@@ -83,7 +83,7 @@ export class DevProcess {
     throw new Error(`\`${child.spawnfile} dev\` ${reason}; its standard error:\n${this.#errors}`);
   }
 
-  /** Resolves when the process has ended. */
+  /** Stops the process, killing it after `stopMsMax`, and resolves when it has ended. */
   stop(stopMsMax = STOP_MS_MAX): Promise<void> {
     this.#stopped ??= this.#stop(stopMsMax);
     return this.#stopped;
@@ -94,7 +94,7 @@ export class DevProcess {
     child.ref();
     child.stdin.destroy();
 
-    // On Windows, every signal kills at once, and the server could not remove its files.
+    // Send no signal on Windows, where that would kill the server before it removes its files.
     if (process.platform !== "win32" && child.pid !== undefined) child.kill("SIGTERM");
 
     const cancelLimit = startTimer(() => child.kill("SIGKILL"), stopMsMax, true);

@@ -105,7 +105,7 @@ export function connectToAny(
         keepAlive: true,
         keepAliveInitialDelay: KEEPALIVE_MS,
       });
-      // "close" follows every error.
+      // Ignore errors here. `waitFor` reports them at the "close" event, which follows every error.
       socket.on("error", () => undefined);
 
       connecting.add(socket);

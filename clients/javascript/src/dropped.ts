@@ -6,7 +6,7 @@ import { startTimer } from "./timers.js";
 
 /**
  * The delay before new tickets are added to the finalization registry. Registering costs more than
- * an acquire, and most locks are released before it is needed.
+ * an acquire, and most locks are released within this delay.
  */
 const REGISTER_MS = 1_000;
 
@@ -26,7 +26,7 @@ export class DroppedTickets {
     this.#timer ??= startTimer(() => this.#registerYoung(), REGISTER_MS, false);
   }
 
-  /** Ends the watch, because the ticket itself releases the lock. */
+  /** Stops watching for the ticket's garbage collection. Called when its release begins. */
   unwatch(ticket: object): void {
     if (!this.#young.delete(ticket)) this.#registry.unregister(ticket);
   }

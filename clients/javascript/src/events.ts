@@ -56,7 +56,10 @@ export function callContext(): AsyncResource {
  */
 export const NO_CALL = callContext();
 
-/** Calls a listener, by default in the current context. */
+/**
+ * Calls a listener in the given async context, or else in the current one. If the listener throws
+ * or rejects, the error becomes a process warning.
+ */
 export async function tell(call: () => unknown, context?: AsyncResource): Promise<void> {
   try {
     await (context === undefined ? call() : context.runInAsyncScope(call));

@@ -25,7 +25,9 @@ export type Expected =
 /** The server refused the token. */
 export class ProofRefused extends Error {}
 
-/** Checks the hello and returns the proof. */
+/**
+ * Validates the server's hello, and returns an HMAC that proves that the client knows the token.
+ */
 export function proofFor(hello: Buffer, expected: Expected, token: Buffer): Buffer {
   const mode = expected.mode === "single" ? 0 : 1;
   const fingerprint = expected.mode === "single" ? SINGLE_FINGERPRINT : expected.fingerprint;
@@ -67,7 +69,7 @@ export function proofFor(hello: Buffer, expected: Expected, token: Buffer): Buff
     .digest();
 }
 
-/** Checks the result byte. */
+/** Throws unless the handshake's last byte says that the server accepted the client. */
 export function checkVerdict(verdict: number): void {
   if (verdict === 0) throw new ProofRefused("the server refused the token");
   if (verdict !== 1) {

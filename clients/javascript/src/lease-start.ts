@@ -52,7 +52,7 @@ export class LeaseStart {
     return this.#asking;
   }
 
-  /** Returns the earliest time at which the server can have decided this unanswered request. */
+  /** Returns a lower bound for when the server decided, or will decide, this request's answer. */
   timeBefore({ sentAt }: Request): Moment {
     return this.#ordered ? later(sentAt, this.#lowerBound) : sentAt;
   }

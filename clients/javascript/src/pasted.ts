@@ -18,7 +18,7 @@ export function withoutOuterBlanks(text: string): string {
   return text.replace(OUTER_BLANKS, "");
 }
 
-/** Removes one pair of quotes, and the blanks on both sides of them. */
+/** Strips white space, invisible characters and one pair of quotes from around a value. */
 export function cleaned(text: string): string {
   const trimmed = withoutOuterBlanks(text);
   return QUOTED.test(trimmed) ? withoutOuterBlanks(trimmed.slice(1, -1)) : trimmed;

@@ -39,8 +39,8 @@ export class PendingCalls {
   }
 
   /**
-   * Calls `onTurn` when there is room, and `onTurn` must then add its call synchronously. It gets
-   * an error instead if `ms` passes or the broker closes first.
+   * Calls `onTurn` when the number of pending calls drops below the limit. `onTurn` must then call
+   * `add` synchronously. If `ms` passes or the broker closes first, `onTurn` gets an error instead.
    */
   waitForTurn(ms: number, onTurn: OnTurn): void {
     const alarm = new Alarm(() => {

@@ -50,7 +50,7 @@ export type Reply =
   | { readonly op: typeof Op.Refused; readonly requestId: bigint; readonly code: number }
   | { readonly op: typeof Op.Leader; readonly leader: number | undefined };
 
-/** The number of slots; 0 in single mode. */
+/** The number of nodes in the cluster, or 0 for a single server. */
 export type VoterCount = 0 | 1 | 3 | 5;
 
 /** The peer broke the protocol. The session ends. */

@@ -28,7 +28,8 @@ export type Outcome =
 
 /**
  * A first renewal is sent right after the grant, or "late" if an ordinary lock becomes a long hold
- * during the work. Only a first renewal's refusal is reported. Later renewals are retried.
+ * during the work. If the server refuses a first renewal, the caller gets an error. A refused later
+ * renewal is retried.
  */
 export type RenewalRole = "first-renewal" | "late-first-renewal" | "later-renewal";
 
@@ -39,7 +40,7 @@ export class Request {
   state: "done" | "queued" | "sent" = "queued";
   /** When sending began. */
   sentAt = NEVER;
-  /** When the answer to an acquire is overdue. */
+  /** The monotonic time at which an acquire's answer becomes overdue. Set when it is sent. */
   overdueAt = 0;
   /** The request id, which is unique within its session. 0 until the request is sent. */
   id = 0n;

@@ -11,7 +11,9 @@ import { EnqueueClock } from "./queue-position.js";
 import type { Session, SessionOwner } from "./session.js";
 import { Slots } from "./slots.js";
 
-/** Connections to a single server, so that the loss of one does not interrupt service. */
+/**
+ * How many connections a broker opens to a single server. If one breaks, requests use the other.
+ */
 const SINGLE_CONNECTION_COUNT = 2;
 
 const NONE: ReadonlySet<Session> = new Set();
@@ -65,7 +67,10 @@ export class Router implements SessionOwner {
     for (const endpoint of targets) this.#connections.push(this.#open(config, endpoint, expected));
   }
 
-  /** Returns a session of a usable connection, preferably one that is not avoided. */
+  /**
+   * Returns a usable session, or `undefined` if there is none. A session in `avoided` is only
+   * returned if no other is usable.
+   */
   choose(avoided: ReadonlySet<Session> = NONE): Session | undefined {
     const connections = this.#connections;
     const leader = this.#slots.owner(this.#leaderSlot);
@@ -91,9 +96,7 @@ export class Router implements SessionOwner {
     return ++this.#turnCount;
   }
 
-  /**
-   * Lets the caller make an attempt when a connection becomes usable, or all are closed for good.
-   */
+  /** Calls `caller.attempt()` once, when a connection becomes usable or the router closes. */
   wait(caller: Caller): void {
     this.#waiting.add(caller);
   }

@@ -50,7 +50,7 @@ export class Slots {
     }
   }
 
-  /** Says why the leader cannot be reached, if no usable connection has its slot. */
+  /** Returns why the leader in `slot` can't be reached, or `undefined` if it is connected. */
   whyUnreachable(slot: number): string | undefined {
     const atPosition = this.#connections[slot]!;
     const known =

@@ -75,7 +75,7 @@ export async function startServer(options: TestServerOptions = {}): Promise<Test
     stop,
   };
 
-  // Node.js has the symbol from 18.18.
+  // `Symbol.asyncDispose` doesn't exist before Node.js 18.18.
   return (
     typeof Symbol.asyncDispose === "symbol" ? { ...server, [Symbol.asyncDispose]: stop } : server
   ) as TestServer;

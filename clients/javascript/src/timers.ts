@@ -30,7 +30,8 @@ const plain: Timers = {
 
 /**
  * Slower timers for when fakes are already installed. They use socket timeouts, which test runners
- * don't fake. Those don't keep the process alive, so an open message port does that.
+ * don't fake. A socket timeout doesn't keep the process alive, so a timer with `isAwaited` also
+ * holds a message port open.
  */
 const unfakeable: Timers = {
   startTimer(run, ms, isAwaited) {

@@ -1,5 +1,5 @@
-// Warns when a long wait isn't in any server's queue, so that a wrong address doesn't look like a
-// healthy standby. BEHAVIOUR.md, "A long wait that no server takes".
+// Warns when a long wait isn't in any server's queue, so that a wrong address doesn't look like
+// normal waiting. BEHAVIOUR.md, "A long wait that no server takes".
 
 import { now } from "./clock.js";
 import { NO_CALL } from "./events.js";
@@ -20,7 +20,7 @@ export class WaitWarning {
     this.#key = key;
   }
 
-  /** Restarts the count, because the request was in a server's queue until now. */
+  /** Restarts the delay before a warning, because the request was in a server's queue until now. */
   reset(): void {
     this.#since = now();
   }

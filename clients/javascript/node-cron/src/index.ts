@@ -1,4 +1,4 @@
-// A run coordinator for node-cron on the Ticketing lock server. Its code is in the client, which a
-// git URL can install.
+// A run coordinator for node-cron on the Ticketing lock server. The implementation is in
+// `ticketing-client`, because that package can be installed from a git URL.
 
 export { lockKey, TicketingCoordinator, type CoordinatorOptions } from "ticketing-client/node-cron";

@@ -7,13 +7,13 @@ import { InvalidInputError } from "../errors.js";
 export const MARKER_SUFFIX = "#min";
 /** The longest key for a name, which leaves room for `MARKER_SUFFIX`. */
 const KEY_SIZE_BYTES_MAX = 124;
-/** How much of a longer name stays readable before its hash. */
+/** How many bytes of an overlong name are kept in front of its hash. */
 const HEAD_SIZE_BYTES_MAX = 59;
 
 /**
  * Returns the key that the adapters lock for `prefix + name`. Space, LF, CR, `%` and `#` are
- * percent-encoded. A result longer than 124 bytes is truncated, and `#` and its SHA-256 hash are
- * appended.
+ * percent-encoded. A result longer than 124 bytes is shortened by replacing its end with `#` and
+ * the SHA-256 hash of the whole result.
  */
 export function lockKey(prefix: string, name: string): string {
   const key = (prefix + name).replace(/[ \n\r%#]/g, (character) => encodeURIComponent(character));
@@ -31,7 +31,7 @@ export function lockKey(prefix: string, name: string): string {
 /**
  * Turns a name that comes from data, such as a path or URL, into a valid key by escaping and
  * shortening it. This also changes some valid keys, such as those containing `%`, so all programs
- * that share a key must adopt it together, or they will no longer exclude each other.
+ * that share a key must adopt this function together, or they will no longer exclude each other.
  *
  * @throws InvalidInputError if the name is empty or not valid Unicode.
  */

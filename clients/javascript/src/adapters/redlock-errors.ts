@@ -1,5 +1,5 @@
-// The results and errors that programs know from redlock. The broker counts as the only member of
-// the quorum.
+// Result and error types that match those of the redlock package. The broker counts as the only
+// member of the quorum.
 
 import type { Broker } from "../broker.js";
 

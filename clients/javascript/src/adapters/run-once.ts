@@ -11,8 +11,8 @@ import { checkFinished, checkHeld, LEASE_SECONDS_DEFAULT, Runs } from "./runs.js
 export { lockKey };
 
 /**
- * The largest `holdMin`. It leaves room for the extra lease that is added to the minimum hold's
- * `holdMax`.
+ * The largest `holdMin`. The lock that enforces `holdMin` gets a `holdMax` that is one lease
+ * longer, and that sum must not exceed 30 days.
  */
 const HOLD_MIN_SECONDS_MAX = HOLD_SECONDS_MAX - LEASE_SECONDS_MAX;
 

@@ -11,8 +11,8 @@ import { MARKER_SUFFIX } from "./key.js";
 
 export const LEASE_SECONDS_DEFAULT = 30;
 /**
- * The fraction of the minimum hold for which an acquire may wait for room under `pendingCountMax`.
- * If it waited out another host's minimum hold, the job would run twice.
+ * How long an acquire may wait while the broker is at `pendingCountMax`, as a fraction of the
+ * minimum hold. If the wait outlasted another host's minimum hold, the job would run twice.
  */
 const TURN_MINIMUM_FRACTION = 0.25;
 
@@ -95,8 +95,8 @@ export function checkHeld(ticket: Ticket): void {
 }
 
 /**
- * Refuses a job's result whose work begins only when the caller consumes it, because the lock is
- * released by then.
+ * Throws if a job returned a generator or an Observable. These only run when they are consumed, and
+ * by then the lock has been released.
  */
 export function checkFinished(result: unknown): void {
   if (/^\[object (Async)?Generator\]$/.test(Object.prototype.toString.call(result))) {
