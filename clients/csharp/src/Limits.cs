@@ -156,6 +156,12 @@ namespace Ticketing
         /// </summary>
         internal static readonly TimeSpan Silence = TimeSpan.FromSeconds(2);
 
+        /// <summary>
+        /// Extra time before a liveness check if other data has arrived since the unanswered request was sent. The server was
+        /// alive then, and the request may be waiting for two slow disk syncs.
+        /// </summary>
+        internal static readonly TimeSpan SlowReplyGrace = TimeSpan.FromSeconds(1);
+
         /// <summary>How long a liveness check waits for the server to send something before it closes the session.</summary>
         internal static readonly TimeSpan LivenessCheck = TimeSpan.FromMilliseconds(500);
 

@@ -65,27 +65,43 @@ namespace Ticketing
             }
         }
 
+        /// <summary>
+        /// Returns the time from which the server's silence counts, or <c>null</c> if it owes no prompt answer. Other data restarts
+        /// the count instead of ending it, because retries prefer other sessions and so there may be no later request.
+        /// </summary>
+        private TimeSpan? SilenceStart()
+        {
+            TimeSpan receivedAt = session.ReceivedAt;
+            if (session.AwaitsProbeSentBy(receivedAt))
+            {
+                return receivedAt;
+            }
+
+            if (askedAt > receivedAt)
+            {
+                return askedAt;
+            }
+
+            return session.OwesPromptAnswer() ? receivedAt + Limits.SlowReplyGrace : (TimeSpan?)null;
+        }
+
         private void Sweep()
         {
             TimeSpan since;
             lock (gate)
             {
                 isSweeping = false;
-                TimeSpan receivedAt = session.ReceivedAt;
-
-                // If a request is still unanswered although other data has arrived since, count the silence from that data. The
-                // request's retries prefer other sessions, so no later request may restart the timer.
-                bool owesMore = session.OwesAnswerSince(receivedAt);
-                since = owesMore ? receivedAt : askedAt;
-                if (session.HasEnded || (!owesMore && receivedAt >= askedAt) || session.LacksWithdrawals)
+                if (session.HasEnded || session.LacksWithdrawals || !(SilenceStart() is TimeSpan start))
                 {
                     return;
                 }
 
+                since = start;
                 TimeSpan left = since + Limits.Silence - Clock.Now;
                 if (left > TimeSpan.Zero)
                 {
-                    SweepAfter(left);
+                    // Sweep again in time for a request that is sent in the meantime.
+                    SweepAfter(left < Limits.Silence ? left : Limits.Silence);
                     return;
                 }
 

@@ -46,7 +46,7 @@ async fn any_byte_ends_a_suspicion() {
     first.send(b"R").await;
 
     // The release is still unanswered, so the silence counts again from that byte.
-    assert!(stays_open(&mut first, Duration::from_millis(2499)).await);
+    assert!(stays_open(&mut first, Duration::from_millis(3499)).await);
     assert!(!stays_open(&mut first, Duration::from_millis(10)).await);
 }
 

@@ -123,6 +123,12 @@ final class Limits {
     /** Time without a byte after a release, a withdrawal or a probe, after which a connection is suspected. */
     static final Duration SILENCE = Duration.ofSeconds(2);
 
+    /**
+     * Extra time before a liveness check if other data has arrived since the unanswered request was sent. The server
+     * was alive then, and the request may be waiting for two slow disk syncs.
+     */
+    static final Duration SLOW_REPLY_GRACE = Duration.ofSeconds(1);
+
     /** Time in which a suspected connection must receive a byte. */
     static final Duration SUSPICION = Duration.ofMillis(500);
 
