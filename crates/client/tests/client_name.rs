@@ -2,9 +2,10 @@
 
 use serde_json::Value;
 use std::env;
-use std::process::Command;
+use std::process::{Command, Stdio};
 use ticketing_client::{AcquireOptions, Broker, BrokerBuilder, Error};
 use ticketing_test_models::servers::{Act, Server};
+use ticketing_test_servers::output_of;
 use tokio::task::spawn_blocking;
 
 const VARIABLE: &str = "TICKETING_CLIENT_NAME";
@@ -38,8 +39,8 @@ async fn name(constructor: &str, variables: &[(&str, &str)]) -> Result<Option<St
         command.env_remove(name);
     }
     command.env("TICKETING_ADDRESSES", server.address.to_string()).envs(variables.iter().copied());
-    let output =
-        spawn_blocking(move || command.output()).await.expect("no panic").expect("it runs");
+    let child = command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().expect("it runs");
+    let output = spawn_blocking(move || output_of(child)).await.expect("no panic");
     if !output.status.success() {
         return Err(String::from_utf8_lossy(&output.stderr).into_owned());
     }

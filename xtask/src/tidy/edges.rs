@@ -34,7 +34,7 @@ const NORMAL: &[(&str, &[&str])] = &[
 const DEVELOPMENT: &[(&str, &[&str])] = &[
     ("axum-sale", &["conformance", "test-models", "test-servers"]),
     ("cli", &["test-models", "test-servers"]),
-    ("client", &["test-models"]),
+    ("client", &["test-models", "test-servers"]),
     ("conformance", &["client"]),
     ("engine", &["test-models"]),
     ("lock-core", &["test-models"]),
