@@ -241,7 +241,8 @@ namespace Ticketing
         }
 
         /// <summary>
-        /// Returns the connection for the next request, after any pending switch to the leader. Its session may have just ended.
+        /// Applies any pending switch to the leader, and returns the connection for the next request. That connection's session
+        /// may have just ended.
         /// </summary>
         private Connection? Take()
         {

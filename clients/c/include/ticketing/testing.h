@@ -27,7 +27,10 @@ typedef struct ticketing_test_server ticketing_test_server;
  */
 TICKETING_API ticketing_test_server *ticketing_test_server_start(const char *program, unsigned node_count,
                                                                  unsigned flags, char *error, size_t size);
-/* Returns the URL, for ticketing_options_set_url or for TICKETING_URL. Valid until the server is stopped. */
+/*
+ * Returns the server's URL. Pass it to ticketing_options_set_url, or to another process as TICKETING_URL. The string
+ * is valid until the server is stopped.
+ */
 TICKETING_API const char *ticketing_test_server_url(const ticketing_test_server *server);
 /* Returns a new broker for this server, or NULL on failure. Don't free the broker: stopping the server does that. */
 TICKETING_API ticketing_broker *ticketing_test_server_broker(ticketing_test_server *server);

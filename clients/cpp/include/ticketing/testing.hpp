@@ -62,7 +62,7 @@ class TestServer {
     TestServer(const TestServer &) = delete;
     TestServer &operator=(const TestServer &) = delete;
 
-    // The URL for Options::from_url, or for TICKETING_URL of a program under test.
+    // The server's URL. Pass it to Options::from_url, or to another process as TICKETING_URL.
     std::string url() const { return ticketing_test_server_url(handle_.get()); }
     // Returns a new broker, which lives as long as the server.
     Broker &broker() { return brokers_.emplace_back(Options::from_url(url())); }

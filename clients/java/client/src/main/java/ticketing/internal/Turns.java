@@ -30,8 +30,8 @@ public final class Turns {
     /**
      * Like {@link Broker#acquire}, but if the broker has too many pending calls, callers queue for their turn.
      *
-     * @param isUrgent lets the call use the broker's reserved places. Set it if the call won't wait for its key, or if
-     *     the caller holds another lock, which all the pending calls may be waiting for
+     * @param isUrgent lets the call use the reserved part of the broker's pending limit. Set it if the call's wait is
+     *     zero. Also set it if the caller holds another lock, because all pending calls may be waiting for that lock
      * @param options called again when the turn comes, so that it can deduct the time already spent from the wait
      * @throws TicketingException.ClientCapacity if the turn has not come within {@code turnWait}
      */

@@ -33,7 +33,7 @@ public final class ServerOptions {
      * Runs the given executable instead of searching the {@code PATH}.
      *
      * @param path the path of the {@code ticketing-server} executable
-     * @return the changed options
+     * @return a copy of these options with the new setting
      */
     public ServerOptions withProgram(Path path) {
         String absolute = Objects.requireNonNull(path, "path").toAbsolutePath().toString();
@@ -44,7 +44,7 @@ public final class ServerOptions {
      * Sets the number of nodes.
      *
      * @param count 1 for a single server, 3 or 5 for a cluster
-     * @return the changed options
+     * @return a copy of these options with the new setting
      * @throws IllegalArgumentException for any other number
      */
     public ServerOptions withNodes(int count) {
@@ -57,7 +57,7 @@ public final class ServerOptions {
     /**
      * Makes the server use TLS, with a temporary CA that {@link TestServer#url()} tells clients to trust.
      *
-     * @return the changed options
+     * @return a copy of these options with the new setting
      */
     public ServerOptions withTls() {
         return new ServerOptions(program, nodeCount, true, longHolds);
@@ -66,7 +66,7 @@ public final class ServerOptions {
     /**
      * Makes the server allow long holds.
      *
-     * @return the changed options
+     * @return a copy of these options with the new setting
      */
     public ServerOptions withLongHolds() {
         return new ServerOptions(program, nodeCount, tls, true);
