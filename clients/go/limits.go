@@ -80,7 +80,7 @@ type timing struct {
 	backgroundWindow time.Duration // How long a release or withdrawal is retried in total, including in the background.
 	backgroundPause  time.Duration // The pause between background retries.
 	silence          time.Duration // How long a server that owes a reply may be silent before a liveness check starts.
-	slowReplyGrace   time.Duration // Extra silence allowed after other data, as a reply may wait for two slow syncs.
+	slowReplyGrace   time.Duration // Extra silence allowed after other data, as a reply may wait for slow disk syncs.
 	livenessCheck    time.Duration // How long a liveness check waits for a byte before it closes the connection.
 	retryMin         time.Duration // First pause between attempts of one call. It doubles.
 	retryMax         time.Duration
@@ -109,7 +109,7 @@ var timingDefault = timing{
 	backgroundWindow: 600 * time.Second,
 	backgroundPause:  time.Second,
 	silence:          2 * time.Second,
-	slowReplyGrace:   time.Second,
+	slowReplyGrace:   3 * time.Second,
 	livenessCheck:    500 * time.Millisecond,
 	retryMin:         10 * time.Millisecond,
 	retryMax:         100 * time.Millisecond,

@@ -158,9 +158,9 @@ namespace Ticketing
 
         /// <summary>
         /// Extra time before a liveness check if other data has arrived since the unanswered request was sent. The server was
-        /// alive then, and the request may be waiting for two slow disk syncs.
+        /// alive then, and the request may have to wait for slow disk syncs.
         /// </summary>
-        internal static readonly TimeSpan SlowReplyGrace = TimeSpan.FromSeconds(1);
+        internal static readonly TimeSpan SlowReplyGrace = TimeSpan.FromSeconds(3);
 
         /// <summary>How long a liveness check waits for the server to send something before it closes the session.</summary>
         internal static readonly TimeSpan LivenessCheck = TimeSpan.FromMilliseconds(500);

@@ -5,7 +5,7 @@ use super::hold::Hold;
 use super::routing;
 use crate::clock;
 use crate::failure::{Check, fail, same, same_bytes};
-use crate::limits::{QUIET_TIME, RELEASE_ATTEMPT, RELEASE_WINDOW};
+use crate::limits::{QUIET_TIME, RELEASE_ATTEMPT};
 use crate::mock::conn::Cut;
 use crate::mock::frame::{Answer, Request, answer, answer_byte};
 use crate::mock::server::MockServer;
@@ -15,7 +15,9 @@ use std::time::Duration;
 const LEADER_SLOT: u8 = 1;
 const TOKEN: u64 = 0xbac4;
 /// Long enough that a renewal is confirmed before the next one is due.
-const LEASE_SECONDS: u32 = 15;
+const LEASE_SECONDS: u32 = 21;
+/// Enough time to replace a silent connection and to make a few background retries.
+const DETOUR_MAX: Duration = Duration::from_secs(9);
 /// A client that is still retrying sends another attempt within this time.
 const RETRY_GAP_MAX: Duration = RELEASE_ATTEMPT.saturating_add(QUIET_TIME);
 
@@ -59,7 +61,9 @@ async fn release(context: TestContext, leader: Leader) -> Check {
 
     confirm_retry(&mut server, &broker, &first, leader).await?;
 
-    release.expect("released").await?;
+    // After a reply, the client tolerates silence for longer than the call waits.
+    let is_in_background = matches!(leader, Leader::GoesSilentAfterReply);
+    release.expect(if is_in_background { "error ReleaseUnconfirmed" } else { "released" }).await?;
     server.quiet_for(RETRY_GAP_MAX).await
 }
 
@@ -129,7 +133,7 @@ async fn confirm_retry(
 
 /// Answers for the followers, and returns the next request that reaches the leader.
 async fn redirect_to_leader(server: &mut MockServer) -> Check<Request> {
-    let end = clock::now() + RELEASE_WINDOW;
+    let end = clock::now() + DETOUR_MAX;
     while clock::now() < end {
         let request = server.request().await?;
         if request.slot == usize::from(LEADER_SLOT) {
@@ -137,7 +141,7 @@ async fn redirect_to_leader(server: &mut MockServer) -> Check<Request> {
         }
         redirect(server, &request).await;
     }
-    fail("a request at the leader", format!("only followers were asked for {RELEASE_WINDOW:?}"))
+    fail("a request at the leader", format!("only followers were asked for {DETOUR_MAX:?}"))
 }
 
 async fn redirect(server: &mut MockServer, request: &Request) {

@@ -89,8 +89,8 @@ pub(crate) const BACKGROUND_RETRY_COUNT_MAX: usize = 16_384;
 /// release, renewal, withdrawal or probe, unless `Silence::is_exempt` is set.
 pub(crate) const SILENCE_MAX: Duration = Duration::from_secs(2);
 /// Extra time before a liveness check if other data has arrived since the unanswered request was
-/// sent. The server was alive then, and the request may be waiting for two slow disk syncs.
-pub(crate) const SLOW_REPLY_GRACE: Duration = Duration::from_secs(1);
+/// sent. The server was alive then, and the request may have to wait for slow disk syncs.
+pub(crate) const SLOW_REPLY_GRACE: Duration = Duration::from_secs(3);
 /// A connection that is suspected of being dead is closed unless it receives a byte in this time.
 pub(crate) const SUSPICION: Duration = Duration::from_millis(500);
 /// If a timer is late by more than this, we assume that the process was paused.

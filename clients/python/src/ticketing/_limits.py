@@ -138,8 +138,8 @@ class Timing:
     #: How long a liveness check waits for any data before it closes the connection.
     liveness_grace: float = 0.5
     #: Extra time before a liveness check if other data has arrived since the unanswered request was
-    #: sent. The server was alive then, and the request may be waiting for two slow disk syncs.
-    slow_reply_grace: float = 1.0
+    #: sent. The server was alive then, and the request may have to wait for slow disk syncs.
+    slow_reply_grace: float = 3.0
     #: How much longer than a call's own deadline a blocked caller waits for the broker's thread.
     caller_margin: float = 1.0
     #: How often to check whether the machine was suspended, while on_lease_end is waiting.

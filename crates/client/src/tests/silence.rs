@@ -39,14 +39,15 @@ async fn a_release_outlasts_two_silent_connections() {
 
 #[tokio::test(start_paused = true)]
 async fn any_byte_ends_a_suspicion() {
-    let (_broker, _network, [mut first, _second], ticket) = release::held().await;
+    let (_broker, _network, [mut first, second], ticket) = release::held().await;
+    tokio::spawn(second.serve(1));
     let _release = tokio::spawn(ticket.release());
     first.request().await;
     assert!(stays_open(&mut first, Duration::from_millis(2499)).await);
     first.send(b"R").await;
 
     // The release is still unanswered, so the silence counts again from that byte.
-    assert!(stays_open(&mut first, Duration::from_millis(3499)).await);
+    assert!(stays_open(&mut first, Duration::from_millis(5499)).await);
     assert!(!stays_open(&mut first, Duration::from_millis(10)).await);
 }
 

@@ -125,9 +125,9 @@ final class Limits {
 
     /**
      * Extra time before a liveness check if other data has arrived since the unanswered request was sent. The server
-     * was alive then, and the request may be waiting for two slow disk syncs.
+     * was alive then, and the request may have to wait for slow disk syncs.
      */
-    static final Duration SLOW_REPLY_GRACE = Duration.ofSeconds(1);
+    static final Duration SLOW_REPLY_GRACE = Duration.ofSeconds(3);
 
     /** Time in which a suspected connection must receive a byte. */
     static final Duration SUSPICION = Duration.ofMillis(500);
