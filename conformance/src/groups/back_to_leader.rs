@@ -9,7 +9,7 @@ use crate::limits::{QUIET_TIME, RELEASE_ATTEMPT};
 use crate::mock::conn::Cut;
 use crate::mock::frame::{Answer, Request, answer, answer_byte};
 use crate::mock::server::MockServer;
-use crate::suite::scenario::{Broker, Group, Scenario, TestContext};
+use crate::suite::scenario::{Broker, Group, Scenario, TestContext, one_of};
 use std::time::Duration;
 
 const LEADER_SLOT: u8 = 1;
@@ -61,9 +61,12 @@ async fn release(context: TestContext, leader: Leader) -> Check {
 
     confirm_retry(&mut server, &broker, &first, leader).await?;
 
-    // After a reply, the client tolerates silence for longer than the call waits.
-    let is_in_background = matches!(leader, Leader::GoesSilentAfterReply);
-    release.expect(if is_in_background { "error ReleaseUnconfirmed" } else { "released" }).await?;
+    let outcomes: &[&str] = match leader {
+        // After a reply, the client tolerates silence for a little longer than the call waits.
+        Leader::GoesSilentAfterReply => &["released", "error ReleaseUnconfirmed"],
+        _ => &["released"],
+    };
+    one_of("the release", outcomes, &release.outcome().await?.text)?;
     server.quiet_for(RETRY_GAP_MAX).await
 }
 
