@@ -164,10 +164,11 @@ async fn a_withdrawal_is_sent_again_over_another_connection() {
 
 #[tokio::test(start_paused = true)]
 async fn a_call_times_out_if_its_withdrawal_is_confirmed_after_the_wait() {
-    let (_broker, _network, call, mut peer, _) = lost(options(1, 30)).await;
+    let (_broker, _network, call, mut peer, earlier) = lost(options(1, 30)).await;
     let begin = Instant::now();
     let request = peer.request().await;
     assert_eq!(begin.elapsed(), seconds(2));
+    peer.reply(earlier.released()).await;
     peer.reply(request.released()).await;
     assert_eq!(failed(call).await, Error::Timeout);
     assert!(is_quiet(&mut peer).await);
@@ -208,9 +209,10 @@ async fn a_cancelled_acquire_whose_connection_is_lost_is_withdrawn_over_another(
     withdrawal(&mut first, 1, nonce).await;
     drop(first);
     let begin = Instant::now();
-    withdrawal(&mut second, 1, nonce).await;
+    let earlier = withdrawal(&mut second, 1, nonce).await;
     let request = withdrawal(&mut second, 1, nonce).await;
     assert_eq!(begin.elapsed(), seconds(2));
+    second.reply(earlier.released()).await;
     second.reply(request.released()).await;
     assert!(is_quiet(&mut second).await);
 }
