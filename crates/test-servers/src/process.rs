@@ -13,7 +13,7 @@ const STOP_TIME_MAX: Duration = Duration::from_secs(30);
 #[derive(Debug)]
 pub struct Process {
     child: Child,
-    /// The first line on its standard output, if it was read.
+    /// The line that was last read from its standard output.
     pub line: String,
 }
 
@@ -32,7 +32,7 @@ impl Process {
         Ok(process)
     }
 
-    /// Waits for the first line on standard output, which must be a pipe.
+    /// Waits for the next line on standard output, which must be a pipe.
     pub fn read_line(&mut self) -> Result<(), String> {
         self.line = next_line_of(&mut self.child)?;
         if self.line.is_empty() { Err("the process ended without output".into()) } else { Ok(()) }

@@ -419,9 +419,16 @@ fn locks_that_do_not_fit_into_the_memory_are_not_given_up() {
     for end in [Server::kill, Server::stop] {
         end(server);
         let before = home.contents();
-        let refused = home.run(&["--durable", "--memory-limit", "32M"]);
-        assert!(refused.errors.contains("need more memory"), "{}", refused.errors);
-        assert_eq!(home.contents(), before);
+        // The locks are still in the log after a kill, or if the stop has run out of time.
+        let is_saved = home.state_text().starts_with("ticketing-server state 2\n");
+        let plain_reason = if is_saved { "need more memory" } else { "set TICKETING_DURABLE=true" };
+        for (mode, reason) in [(DURABLE, "need more memory"), (PLAIN, plain_reason)] {
+            let refused = home.run(&[mode, &["--memory-limit", "32M"]].concat());
+            assert!(!refused.status.success());
+            assert!(refused.errors.contains(reason), "{}", refused.errors);
+            assert_eq!(home.contents(), before);
+        }
+
         server = home.start(DURABLE);
         // The last entries of a killed server count after the first sync of the next.
         eventually("all locks", || home.run(&["status"]).output.contains("\nlocks 140000\n"));

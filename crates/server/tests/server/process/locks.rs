@@ -6,11 +6,12 @@ use crate::support::{
 };
 use serde_json::Value;
 use std::fs::File;
-use std::io::{BufRead, BufReader, Read};
+use std::io::Read;
 use std::os::unix::net::UnixStream;
 use std::path::PathBuf;
 use std::process::{Command, Stdio};
 use tempfile::TempDir;
+use ticketing_test_servers::Process;
 use ticketing_wire_codec::Reply;
 
 /// A server with an admin socket.
@@ -167,14 +168,17 @@ fn a_watched_list_is_shown_again_and_again() {
     let mut watch = Command::new(PROGRAM);
     watch.env_clear();
     watch.args(["locks", "--watch", "--admin-socket"]).arg(rig.socket()).stdout(Stdio::piped());
-    let mut watch = watch.spawn().expect("the binary starts");
-    let mut lines = BufReader::new(watch.stdout.take().expect("a pipe")).lines();
-    let mut wait_for = |key: &str| lines.any(|line| line.expect("text").starts_with(key));
-    assert!(wait_for("first"));
+    let mut watch = Process::spawn(&mut watch).expect("the binary starts");
+    let mut wait_for = |key: &str| {
+        eventually(key, || {
+            watch.read_line().expect("a line");
+            watch.line.starts_with(key)
+        });
+    };
+
+    wait_for("first");
     client.take(2, "second", 200);
-    assert!(wait_for("second"));
-    watch.kill().expect("it runs");
-    watch.wait().expect("it ends");
+    wait_for("second");
 }
 
 #[test]

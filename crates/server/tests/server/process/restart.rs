@@ -97,30 +97,3 @@ fn what_a_stopped_server_left_is_used_only_once() {
     assert!(grant_when_active(server.address(), "k") > token);
     assert!(start.elapsed() >= lease_time(2), "{:?}", start.elapsed());
 }
-
-#[test]
-fn a_server_with_too_little_memory_for_the_locks_does_not_start_and_keeps_them() {
-    let directory = tempfile::tempdir().expect("a directory");
-    let path = directory.path().to_str().expect("text");
-    let server = Server::start(&["--state-dir", path]);
-    let mut client = Client::open(server.address());
-    let key = |number: u64| format!("{number:0120}");
-    for batch in 0..140 {
-        let numbers = batch * 1_000 + 1..=batch * 1_000 + 1_000;
-        let frames: Vec<u8> =
-            numbers.clone().flat_map(|number| acquire(number, 0, 250, &key(number))).collect();
-        client.send(&frames);
-        for _ in numbers {
-            assert!(matches!(client.receive(), Reply::Granted { .. }));
-        }
-    }
-    server.stop();
-    let small = ["--state-dir", path, "--listen", "127.0.0.1:0", "--memory-limit", "32M"];
-    let failure = run(&small, &[]);
-    assert!(!failure.status.success());
-    assert!(failure.errors.contains("need more memory"), "{}", failure.errors);
-    let server = Server::start(&["--state-dir", path]);
-    let mut client = Client::open(server.address());
-    client.send(&acquire(1, 0, 9, &key(140_000)));
-    assert_eq!(client.receive(), Reply::TimedOut { request_id: id(1) });
-}
