@@ -1,11 +1,11 @@
 //! Warnings about settings that are accepted, but are probably mistakes.
 
 use super::Settings;
-use super::env_syntax::contains_setting;
+use super::env_syntax::contains_assignment;
 use ticketing_auth::{TokenList, has_placeholder, path_warning, without_url_tokens};
 
-const STATE_DIR_REMEDY: &str = "; to correct it, stop the server and move that directory too, \
-    because an empty one would grant its locks again";
+const STATE_DIR_REMEDY: &str = "; if a server has already run with this path, stop it and move that \
+    directory too when you correct the path, because another one would grant its locks again";
 
 impl Settings {
     /// Returns the warnings about env files, about paths and about tokens in variables.
@@ -36,7 +36,8 @@ impl Settings {
 
         // If Docker or systemd has read the env file, only the value shows that lines were joined.
         // Leave the path out of the message, because the appended setting may be a token.
-        if self.state_dir.as_ref().is_some_and(|path| contains_setting(&path.to_string_lossy())) {
+        if self.state_dir.as_ref().is_some_and(|path| contains_assignment(&path.to_string_lossy()))
+        {
             warnings.push(format!(
                 "TICKETING_STATE_DIR: the path contains another setting, probably because a line \
                  break is missing{STATE_DIR_REMEDY}"
@@ -91,11 +92,17 @@ mod tests {
 
     #[test]
     fn a_state_directory_that_has_swallowed_the_next_line_gets_a_warning() {
-        let warnings = |path| Settings::parse_from(["server", "--state-dir", path]).warnings();
-        assert!(warnings("/TICKETING_DATA/slot=1").is_empty());
+        let warnings =
+            |path: &str| Settings::parse_from(["server", "--state-dir", path]).warnings();
+        for path in ["/TICKETING_DATA/slot=1", "/mnt/LABEL=locks"] {
+            assert!(warnings(path).is_empty(), "{path}");
+        }
 
-        let warning = warnings("/dataTICKETING_TOKEN=s3cr3t").concat();
-        assert!(warning.contains("move that directory"), "{warning}");
-        assert!(!warning.contains("s3cr3t"), "{warning}");
+        for joined in ["TICKETING_TOKEN=s3cr3t", "/TICKETING_TOKEN=s3cr3t", "DB_URL=pg://s3cr3t@db"]
+        {
+            let warning = warnings(&format!("/data{joined}")).concat();
+            assert!(warning.contains("if a server has already run"), "{joined}: {warning}");
+            assert!(!warning.contains("s3cr3t"), "{warning}");
+        }
     }
 }
