@@ -3,9 +3,11 @@
 use super::Settings;
 use super::env_syntax::contains_assignment;
 use ticketing_auth::{TokenList, has_placeholder, path_warning, without_url_tokens};
+use ticketing_lock_core::lease_time;
+use ticketing_wire_codec::limits::LEASE_SECONDS_MAX;
 
-const STATE_DIR_REMEDY: &str = "; if a server has already run with this path, stop it and move that \
-    directory too when you correct the path, because another one would grant its locks again";
+const STATE_DIR_REMEDY: &str = "; to correct it, stop the server and move that directory too, \
+    because an empty one would grant its locks again";
 
 impl Settings {
     /// Returns the warnings about env files, about paths and about tokens in variables.
@@ -38,9 +40,13 @@ impl Settings {
         // Leave the path out of the message, because the appended setting may be a token.
         if self.state_dir.as_ref().is_some_and(|path| contains_assignment(&path.to_string_lossy()))
         {
+            // Don't advise moving the directory: the intended one may have live locks too.
+            let seconds = lease_time(LEASE_SECONDS_MAX).as_secs_f64().ceil();
             warnings.push(format!(
                 "TICKETING_STATE_DIR: the path contains another setting, probably because a line \
-                 break is missing{STATE_DIR_REMEDY}"
+                 break is missing; correct it, and if the server has already run with this path, \
+                 keep it stopped for {seconds} s so that its leases expire. In a cluster, instead \
+                 restart such a node with an empty directory while the others have a leader"
             ));
         }
 
@@ -101,7 +107,7 @@ mod tests {
         for joined in ["TICKETING_TOKEN=s3cr3t", "/TICKETING_TOKEN=s3cr3t", "DB_URL=pg://s3cr3t@db"]
         {
             let warning = warnings(&format!("/data{joined}")).concat();
-            assert!(warning.contains("if a server has already run"), "{joined}: {warning}");
+            assert!(warning.contains("stopped for 282 s"), "{joined}: {warning}");
             assert!(!warning.contains("s3cr3t"), "{warning}");
         }
     }
