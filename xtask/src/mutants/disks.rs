@@ -311,6 +311,20 @@ pub(super) const OF_DISKS: &[Mutant] = &[
         wrong: "false",
     },
     Mutant {
+        name: "reports-of-a-copy-count",
+        package: ENGINE,
+        file: "cluster/node/members.rs",
+        right: "if «is_copy» {",
+        wrong: "false",
+    },
+    Mutant {
+        name: "disk-of-a-copy-counts",
+        package: ENGINE,
+        file: "cluster/node/members.rs",
+        right: "if «!is_copy» {",
+        wrong: "true",
+    },
+    Mutant {
         name: "restarts-of-a-copy-not-counted",
         package: ENGINE,
         file: "cluster/membership/lineage.rs",

@@ -139,6 +139,30 @@ pub struct MemberReport {
     pub(crate) settings: Box<[u32]>,
 }
 
+impl MemberReport {
+    /// A report that only identifies its sender.
+    pub(crate) fn empty(group: u64, node: NodeId) -> Self {
+        Self {
+            group,
+            node,
+            token_floor: 0,
+            leader_slot: None,
+            checksum: None,
+            orphans: Vec::new(),
+            question: 0,
+            answer: 0,
+            room_bytes: None,
+            load: None,
+            is_disk_failing: false,
+            fitness: None,
+            lease_demand: None,
+            lease_confirmation: None,
+            drain: None,
+            settings: Box::default(),
+        }
+    }
+}
+
 /// An operator's order to begin or cancel a drain. Of two orders, the one that compares greater
 /// wins.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
