@@ -230,7 +230,13 @@ impl<T: Send + Sync> Watch for Watched<T> {
                 self.condition.fault = Some(fault);
                 return false;
             }
-            Ok(Loaded { value, facts, warnings, refusal: None }) => {
+            Ok(Loaded { is_held_back: true, .. }) if is_usable => {
+                // The current certificate may expire, so decide again at the next check.
+                self.last_used = None;
+                self.condition.fault = None;
+                return false;
+            }
+            Ok(Loaded { value, facts, warnings, .. }) => {
                 if let Some(fault) = facts.refusal(now_unix_seconds)
                     && is_usable
                 {
@@ -488,6 +494,25 @@ mod tests {
         assert_eq!(check(Request, 10), (100, true));
         assert_eq!(check(Routine, 19), (100, true));
         assert_eq!(check(Routine, 20), (200, false));
+    }
+
+    #[test]
+    fn a_certificate_is_only_held_back_until_the_current_one_expires() {
+        let file = tempfile::NamedTempFile::new().expect("a file");
+        let load = |files: &[ReadFile]| {
+            let Ok(&[end]) = files[0].content.as_deref() else { panic!("as written") };
+            let facts = Facts::Certificate(Certificate::lasting(0, end.into()));
+            Ok(Loaded { is_held_back: true, ..Loaded::new(end, facts) })
+        };
+        fs::write(&file, [100]).expect("written");
+        let mut files = Files::default();
+        let current = files.open("SETTING", &[file.path()], load).expect("read");
+
+        fs::write(&file, [200]).expect("written");
+        for (occasion, now, end) in [(Request, 10, 100), (Routine, 99, 100), (Routine, 100, 200)] {
+            files.check(occasion, now);
+            assert_eq!(*current.get(), end, "at {now}");
+        }
     }
 
     #[test]

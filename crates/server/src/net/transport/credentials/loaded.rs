@@ -26,12 +26,15 @@ pub(crate) struct Loaded<T> {
     /// Why an edit of the files was rejected. If set, `value` is the previous value, minus any
     /// tokens that the edit deleted.
     pub(crate) refusal: Option<String>,
+    /// Whether a reload must keep the previous value for as long as that is usable, because of an
+    /// error that another setting reports.
+    pub(crate) is_held_back: bool,
 }
 
 impl<T> Loaded<T> {
     /// A value without warnings.
     pub(crate) const fn new(value: T, facts: Facts) -> Self {
-        Self { value, facts, warnings: Vec::new(), refusal: None }
+        Self { value, facts, warnings: Vec::new(), refusal: None, is_held_back: false }
     }
 }
 

@@ -16,5 +16,6 @@ mod peer_port;
 mod reload;
 mod rig;
 mod saved_state;
+mod shared_certificate;
 mod tls;
 mod unreachable_leader;
