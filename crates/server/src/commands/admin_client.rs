@@ -12,6 +12,10 @@ use ticketing_client::operator::Endpoint;
 /// application and token.
 const STATUS_SIZE_BYTES_MAX: u64 = 16 << 20;
 const INCOMPLETE: &str = "the server has ended before its answer was complete; try again";
+/// Added to an error if a change was requested but not answered. A stalled server will still find
+/// the request in its socket when it resumes.
+const UNCONFIRMED: &str = ". The command may still take effect; check `ticketing-server status` \
+    or `ticketing-server locks` once the server responds";
 
 /// A client for admin requests to one server. Each request opens a new connection.
 #[derive(Clone)]
@@ -59,11 +63,43 @@ impl AdminClient {
     pub(crate) fn ask_for_lines(
         &self,
         request: &str,
+        take: impl FnMut(&str) -> serde_json::Result<()>,
+    ) -> Result<(), String> {
+        self.exchange(request, "", take)
+    }
+
+    /// Asks the server to change something, and waits for its confirmation.
+    ///
+    /// # Errors
+    /// As for [`Self::ask_for_lines`]. The message says if the change may still happen.
+    pub(crate) fn change(&self, request: &str) -> Result<(), String> {
+        self.exchange(request, UNCONFIRMED, |_| Ok(()))
+    }
+
+    /// Asks for a change or for its progress, and returns the answer's only line.
+    ///
+    /// # Errors
+    /// As for [`Self::change`].
+    pub(crate) fn outcome<T: DeserializeOwned>(&self, request: &str) -> Result<T, String> {
+        let mut answer = None;
+        self.exchange(request, UNCONFIRMED, |line| {
+            answer = Some(serde_json::from_str(line)?);
+            Ok(())
+        })?;
+        answer.ok_or_else(|| "the answer is empty; use the program of the server's version".into())
+    }
+
+    /// Sends a request and reads its answer. If the request was sent but no complete answer
+    /// arrives, the error ends with `if_unanswered`.
+    fn exchange(
+        &self,
+        request: &str,
+        if_unanswered: &str,
         mut take: impl FnMut(&str) -> serde_json::Result<()>,
     ) -> Result<(), String> {
         let answer = self.ask(request).map_err(|error| self.explain(&error))?;
         for line in BufReader::new(answer).lines() {
-            let line = line.map_err(|error| self.explain(&error))?;
+            let line = line.map_err(|error| self.explain(&error) + if_unanswered)?;
             match line.as_str() {
                 "end" => return Ok(()),
                 "" => {}
@@ -77,20 +113,7 @@ impl AdminClient {
                 refusal => return Err(visible(refusal)),
             }
         }
-        Err(INCOMPLETE.into())
-    }
-
-    /// Sends a request whose answer is one line.
-    ///
-    /// # Errors
-    /// As for [`Self::ask_for_lines`].
-    pub(crate) fn ask_for<T: DeserializeOwned>(&self, request: &str) -> Result<T, String> {
-        let mut answer = None;
-        self.ask_for_lines(request, |line| {
-            answer = Some(serde_json::from_str(line)?);
-            Ok(())
-        })?;
-        answer.ok_or_else(|| "the answer is empty; use the program of the server's version".into())
+        Err(format!("{INCOMPLETE}{if_unanswered}"))
     }
 
     fn explain(&self, error: &io::Error) -> String {

@@ -35,12 +35,12 @@ pub(crate) fn run(
 ) -> Result<ExitCode, Box<dyn std::error::Error>> {
     let server = AdminClient::local(settings)?;
     if arguments.cancel {
-        server.ask_for_lines("drain cancel\n", |_| Ok(()))?;
+        server.change("drain cancel\n")?;
         print("cancelled: locks are granted again\n")?;
         return Ok(ExitCode::SUCCESS);
     }
 
-    server.ask_for_lines("drain begin\n", |_| Ok(()))?;
+    server.change("drain begin\n")?;
     print(BEGUN)?;
 
     let clock = Clock::start();
@@ -48,7 +48,7 @@ pub(crate) fn run(
     let mut next_report = clock.now();
     loop {
         sleep(POLL);
-        let DrainLine { is_draining, waiting_for, locks } = server.ask_for("drain progress\n")?;
+        let DrainLine { is_draining, waiting_for, locks } = server.outcome("drain progress\n")?;
         if !is_draining {
             return Err(ENDED.into());
         }

@@ -25,7 +25,7 @@ pub(crate) fn run(
     settings: &Settings,
 ) -> Result<ExitCode, Box<dyn std::error::Error>> {
     let request = format!("release {key} {token}\n");
-    url.target(settings)?.choose()?.ask_for_lines(&request, |_| Ok(()))?;
+    url.target(settings)?.choose()?.change(&request)?;
     print(&format!("{} released\n", key.escape_debug()))?;
     Ok(ExitCode::SUCCESS)
 }

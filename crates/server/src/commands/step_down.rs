@@ -8,7 +8,7 @@ use std::process::ExitCode;
 
 pub(crate) fn run(settings: &Settings) -> Result<ExitCode, Box<dyn std::error::Error>> {
     let LeaderLine { leader_slot, has_led } =
-        AdminClient::local(settings)?.ask_for("step-down\n")?;
+        AdminClient::local(settings)?.outcome("step-down\n")?;
     print(&match has_led {
         true => format!("slot {leader_slot} leads now\n"),
         false => format!("slot {leader_slot} leads already\n"),

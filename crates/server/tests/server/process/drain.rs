@@ -126,3 +126,29 @@ fn without_a_state_directory_it_waits_for_what_an_earlier_process_may_have_grant
     let refused = run(&["step-down"], settings);
     assert!(!refused.status.success() && refused.errors.contains("single server"));
 }
+
+#[test]
+fn a_command_that_a_stalled_server_has_not_answered_says_that_it_may_still_take_effect() {
+    const WARNING: &str = "may still take effect";
+    let home = tempfile::tempdir().expect("a directory");
+    let settings = settings(&home, false);
+    let server = start(&settings);
+    let token = Client::open(server.address()).take(1, "k", 250).get().to_string();
+
+    let commands = [&["drain"][..], &["release", "k", "--token", &token], &["locks"]];
+    let [drain, release, locks] = server.while_stopped(|| {
+        std::thread::scope(|scope| {
+            let running = commands.map(|arguments| scope.spawn(|| run(arguments, &settings)));
+            running.map(|command| command.join().expect("no panic"))
+        })
+    });
+    for (ended, is_change) in [(drain, true), (release, true), (locks, false)] {
+        assert_eq!(ended.status.code(), Some(1), "{}", ended.errors);
+        assert_eq!(ended.errors.contains(WARNING), is_change, "{}", ended.errors);
+    }
+    eventually("the drain begins", || run(&["status"], &settings).output.contains("draining true"));
+
+    server.stop();
+    let unsent = run(&["drain"], &settings);
+    assert!(!unsent.status.success() && !unsent.errors.contains(WARNING), "{}", unsent.errors);
+}

@@ -5,10 +5,11 @@ use super::rig::{Ended, fail, run};
 use crate::certificate::Certificate;
 use crate::support::{Client, acquire, connect, eventually, handshake, is_ended, read_hello};
 use std::fs;
-use std::io::{Read, Write};
-use std::net::{TcpListener, TcpStream};
+use std::io::{self, Read, Write};
+use std::net::{Shutdown, TcpListener, TcpStream};
 use tempfile::NamedTempFile;
 use ticketing_auth::{ClientToken, SINGLE_FINGERPRINT, operator_fingerprint};
+use ticketing_wire_codec::limits::HELLO_SIZE_BYTES;
 use ticketing_wire_codec::{Reply, VERDICT_ACCEPTED, VERDICT_REFUSED, proof_message};
 
 pub(super) const OPERATOR: &str = "secret-of-the-operator";
@@ -199,4 +200,29 @@ fn operators_that_read_nothing_or_never_finish_hold_up_no_lock() {
     assert!(is_ended(&mut site.send(&"x".repeat(1_000)), 0));
     assert!(is_ended(&mut unfinished, 0));
     site.rig.server.stop();
+}
+
+#[test]
+fn a_release_whose_answer_is_lost_says_that_it_may_still_take_effect() {
+    let site = Site::new(&[]);
+    let token = site.client().take(1, "k", 200).get().to_string();
+    let proxy = TcpListener::bind("127.0.0.1:0").expect("a free port");
+    let url = format!("ticketing://{OPERATOR}@{}", proxy.local_addr().expect("bound"));
+
+    // The proxy forwards everything to the server, but only the handshake back.
+    let server = connect(site.rig.server.address());
+    std::thread::spawn(move || {
+        let (command, _) = proxy.accept().expect("the command connects");
+        std::thread::scope(|scope| {
+            scope.spawn(|| io::copy(&mut &command, &mut &server));
+            let mut handshake = (&server).take(HELLO_SIZE_BYTES as u64 + 1);
+            io::copy(&mut handshake, &mut &command).expect("open");
+            io::copy(&mut &server, &mut io::sink()).expect("an answer");
+            command.shutdown(Shutdown::Both).expect("open");
+        });
+    });
+
+    let ended = run(&["release", "k", "--token", &token, "--url", &url], &[]);
+    assert_refused(&ended, "may still take effect");
+    assert!(site.rig.lines(&[]).is_empty());
 }
