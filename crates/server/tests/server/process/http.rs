@@ -247,3 +247,28 @@ fn slow_connections_are_displaced_and_keep_no_probe_out() {
     assert!(slow.iter().filter(|stream| is_open(stream)).count() < 2 * HTTP_CONNECTION_COUNT_MAX);
     server.stop();
 }
+
+#[test]
+fn the_page_does_not_count_minimum_holds_as_expired_leases() {
+    let (server, http) = start(&[]);
+    let total = |field: &str| -> u64 {
+        let page = live(http);
+        let samples = page["samples"].as_array().into_iter().flatten();
+        samples.map(|sample| sample[field].as_u64().expect("a count")).sum()
+    };
+    eventually("the page has a sample", || total("duration_ms") > 0);
+
+    let mut client = Client::open(server.address());
+    for (request, key) in [(1, "job#min"), (2, "other#min"), (3, "forgotten")] {
+        client.take(request, key, 1);
+    }
+    // This is granted when the last of the three leases has expired.
+    client.send(&acquire(4, 250, 250, "forgotten"));
+    eventually("the page has all grants", || total("grants") == 4);
+
+    assert_eq!(total("expiries"), 1);
+    eventually("the metric counts all three", || {
+        let metrics = http.get("/metrics").expect("a response").body;
+        metrics.contains("\nticketing_leases_expired_total 3\n")
+    });
+}
