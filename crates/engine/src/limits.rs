@@ -1,6 +1,8 @@
 //! Limits of the engine, with their units. Operators can override the `*_DEFAULT` constants.
 
 use std::time::Duration;
+use ticketing_lock_core::lease_time;
+use ticketing_lock_core::limits::LEASE_SECONDS_MAX;
 
 /// Default of `TICKETING_MAX_WAITERS_PER_KEY`: maximum number of requests waiting for one key.
 pub const WAITERS_PER_KEY_DEFAULT: u32 = 65_536;
@@ -10,6 +12,14 @@ pub const IN_FLIGHT_COUNT_DEFAULT: u32 = 16_512;
 /// Maximum number of unanswered acquires of all connections together. Each takes a few hundred
 /// bytes, and the limits per connection and per key alone would allow far too many.
 pub const IN_FLIGHT_TOTAL_COUNT_MAX: u64 = 4_000_000;
+
+/// How long messages tell an operator to wait when locks were lost: the longest lease with its
+/// margin, rounded up.
+pub const OLD_LEASES_WAIT_SECONDS: u128 = lease_time(LEASE_SECONDS_MAX).as_millis().div_ceil(1_000);
+const _: () = assert!(
+    OLD_LEASES_WAIT_SECONDS == 282,
+    "the handbook and the help of `cluster begin-again` give this number; update them too"
+);
 
 /// Time limit from the first byte of a frame to its last. A network outage of a few seconds must
 /// not cost a client its queue positions. See "What ends a connection" in the client protocol.

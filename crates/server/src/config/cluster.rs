@@ -84,7 +84,7 @@ pub enum ClusterError {
 fn missing_remedy(name: &str) -> &'static str {
     match name {
         "TICKETING_SLOT" => "set this node's position in TICKETING_CLUSTER_SLOTS, counted from 0",
-        _ => "`ticketing-server cluster new` prints a complete environment",
+        _ => "copy it from another node, or for a new cluster from `ticketing-server cluster new`",
     }
 }
 

@@ -3,11 +3,17 @@
 use super::Settings;
 use super::env_syntax::contains_assignment;
 use ticketing_auth::{TokenList, has_placeholder, path_warning, without_url_tokens};
-use ticketing_lock_core::lease_time;
-use ticketing_wire_codec::limits::LEASE_SECONDS_MAX;
+use ticketing_engine::limits::OLD_LEASES_WAIT_SECONDS;
 
-const STATE_DIR_REMEDY: &str = "; to correct it, stop the server and move that directory too, \
-    because an empty one would grant its locks again";
+/// How to correct a mistake in the state directory's path. Moving the misnamed directory isn't
+/// safe, because the intended one may have live locks too.
+fn state_dir_remedy() -> String {
+    format!(
+        "correct it, and if the server has already run with this path, keep it stopped for \
+         {OLD_LEASES_WAIT_SECONDS} s so that its leases expire. In a cluster, instead restart one \
+         node at a time with an empty directory, while all the others are healthy"
+    )
+}
 
 impl Settings {
     /// Returns the warnings about env files, about paths and about tokens in variables.
@@ -29,24 +35,21 @@ impl Settings {
         for (name, path) in paths {
             let Some(path) = path else { continue };
             let remedy = match name {
-                "TICKETING_STATE_DIR" => STATE_DIR_REMEDY,
-                _ => "; write the path itself",
+                "TICKETING_STATE_DIR" => &state_dir_remedy(),
+                _ => "write the path itself",
             };
             let found = self.place(name, &path.to_string_lossy()).zip(path_warning(path));
-            warnings.extend(found.map(|(place, warning)| format!("{place}: {warning}{remedy}")));
+            warnings.extend(found.map(|(place, warning)| format!("{place}: {warning}; {remedy}")));
         }
 
         // If Docker or systemd has read the env file, only the value shows that lines were joined.
         // Leave the path out of the message, because the appended setting may be a token.
         if self.state_dir.as_ref().is_some_and(|path| contains_assignment(&path.to_string_lossy()))
         {
-            // Don't advise moving the directory: the intended one may have live locks too.
-            let seconds = lease_time(LEASE_SECONDS_MAX).as_secs_f64().ceil();
             warnings.push(format!(
                 "TICKETING_STATE_DIR: the path contains another setting, probably because a line \
-                 break is missing; correct it, and if the server has already run with this path, \
-                 keep it stopped for {seconds} s so that its leases expire. In a cluster, instead \
-                 restart such a node with an empty directory while the others have a leader"
+                 break is missing; {}",
+                state_dir_remedy()
             ));
         }
 
@@ -94,6 +97,12 @@ mod tests {
             let start = format!(r"{}: the path /odd\r has invisible", variable.display());
             assert!(warnings.iter().any(|warning| warning.starts_with(&start)), "{start}");
         }
+    }
+
+    #[test]
+    fn correcting_an_odd_state_directory_needs_a_wait() {
+        let warning = Settings::parse_from(["server", "--state-dir=/data\r"]).warnings().concat();
+        assert!(warning.contains("stopped for 282 s"), "{warning}");
     }
 
     #[test]

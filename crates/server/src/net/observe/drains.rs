@@ -22,7 +22,8 @@ impl DrainLog {
             self.logged = Some((first, now));
             warn!(
                 seconds = first.until(now).as_secs(),
-                "draining: nothing new is granted until `ticketing-server drain --cancel`"
+                "draining: nothing new is granted until `ticketing-server drain --cancel`; ask \
+                 whoever started the drain before you cancel it"
             );
         }
     }

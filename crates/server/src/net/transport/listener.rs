@@ -26,7 +26,8 @@ impl ListenError {
     fn remedy(&self) -> &'static str {
         match self.error.kind() {
             io::ErrorKind::AddrInUse => {
-                "another process uses this address; stop it, or use another port"
+                "another process uses this address; if this server replaces it, stop it first, and \
+                 otherwise use another port"
             }
             io::ErrorKind::AddrNotAvailable => "no network interface has it; check the address",
             io::ErrorKind::PermissionDenied => "use a port from 1024 up, or grant the permission",

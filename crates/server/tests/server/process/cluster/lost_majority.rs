@@ -1,6 +1,7 @@
 //! What nodes tell their operator after a crash of the majority.
 
 use super::rig::{Cluster, NODE_COUNT};
+use crate::process::advice::assert_steps;
 use crate::process::rig::{Ended, run};
 
 const START_ALL: &str = "start every node that does not run, with its own TICKETING_STATE_DIR";
@@ -40,7 +41,7 @@ fn after_the_loss_of_most_directories_only_the_command_begins_again() {
     assert!(!refused.status.success() && refused.errors.contains("directory of slot 2"));
     let refused = run(&["cluster", "begin-again"], &cluster.settings(0));
     assert!(!refused.status.success() && refused.errors.contains("TICKETING_STATE_DIR: not set"));
-    assert!(refused.errors.contains("with --state-dir"), "{}", refused.errors);
+    assert_steps(&refused.errors, &["with --state-dir", "stop them all", "old leases"]);
     for slot in 0..NODE_COUNT {
         let done = begin_again(&cluster, slot, slot);
         assert!(done.status.success(), "{}", done.errors);
@@ -83,4 +84,6 @@ fn after_a_crash_without_directories_every_node_says_that_the_identity_is_over()
     for slot in 0..NODE_COUNT {
         cluster.waits_for(slot, &["have no state directory", "this identity is over"]);
     }
+    let status = run(&["status"], &cluster.settings(0)).output;
+    assert_steps(&status, &["mounted", "identity is over", "stop all", "282 s", "cluster new"]);
 }

@@ -1,0 +1,53 @@
+//! Advice that could forget locks or destroy a private key must come with its precaution.
+
+use super::rig::{Server, fail, run};
+use std::fs;
+
+/// Checks that the text has these parts, in this order.
+#[track_caller]
+pub(super) fn assert_steps(text: &str, parts: &[&str]) {
+    let rest = parts.iter().try_fold(text, |rest, part| Some(rest.split_once(part)?.1));
+    assert!(rest.is_some(), "{parts:?} are not in this order in: {text}");
+}
+
+#[test]
+fn a_server_is_drained_before_it_gets_its_first_state_directory() {
+    let token = [("TICKETING_TOKEN", "the-token-of-this-test".into())];
+    let checked = run(&["--listen", "0.0.0.0:0", "check"], &token);
+    assert_steps(&checked.errors, &["TICKETING_STATE_DIR: not set", "drain", "before you restart"]);
+}
+
+#[test]
+fn no_advice_about_a_state_directory_leads_to_an_empty_start() {
+    let home = tempfile::tempdir().expect("a directory");
+    let [state, file] = ["state", "file"].map(|name| home.path().join(name).display().to_string());
+    let start = |path| fail(&[("TICKETING_LISTEN", "127.0.0.1:0"), ("TICKETING_STATE_DIR", path)]);
+
+    let new = run(&["--listen", "127.0.0.1:0", "--state-dir", &state, "check"], &[]);
+    assert_steps(&new.output, &["no record", "stop the server", "mount", "282 s"]);
+
+    fs::write(&file, "").expect("written");
+    assert_steps(&start(&file).errors, &["path", "mounted", "permissions", "keep the files"]);
+
+    let _running = Server::start(&["--state-dir", &state]);
+    assert_steps(&start(&state).errors, &["stop that server first", "only for", "two holders"]);
+}
+
+#[test]
+fn a_new_identity_comes_with_the_wait_for_old_leases() {
+    let slots = "127.0.0.1:5225,127.0.0.1:5226,127.0.0.1:5227";
+    let created = run(&["cluster", "new", "--slots", slots], &[]);
+    assert_steps(&created.output, &["replaces", "drain", "stop", "282 s", "fencing tokens"]);
+
+    let help = run(&["cluster", "begin-again", "--help"], &[]);
+    assert_steps(&help.output, &["doubt", "stop", "282", "identity"]);
+}
+
+#[test]
+fn nobody_is_told_to_remove_the_key_of_a_ca() {
+    let home = tempfile::tempdir().expect("a directory");
+    let out = home.path().to_str().expect("text");
+    let errors = run(&["certificates", "--hosts", "127.0.0.1", "--out", out], &[]).errors;
+    assert_steps(&errors, &["private keys", "new directory"]);
+    assert!(!errors.contains("remove") && !errors.contains("delete"), "{errors}");
+}
