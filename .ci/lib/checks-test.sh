@@ -25,6 +25,8 @@ for way in in_series 'side_by_side 2' 'yielding 10'; do
 done
 expect 1 'define forgotten true; choose' 'forgotten has not run' '^0 passed, 1 failed$'
 expect 1 'CHECK_SECONDS_MAX=0.1; define hangs "sleep 60"; choose; in_series hangs' 'not done after' '^0 passed, 1 failed$'
+expect 0 'CHECK_SECONDS_MAX=0.1; define starved "sleep 0.5"; choose; yielding 10 starved' '^1 passed, 0 failed$'
+expect 1 'YIELDING_CHECK_SECONDS_MAX=0.1; define hangs "sleep 60"; choose; yielding 10 hangs' 'not done after' '^0 passed, 1 failed$'
 
 # Names choose checks, with those that they need.
 expect 0 'define a true; define b true a; define c false; choose b; in_series a b c' '^2 passed, 0 failed$'
