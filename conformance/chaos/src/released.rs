@@ -4,10 +4,13 @@ use super::programs::{existing, path_in, server_in, target_directory};
 use crate::tools::{self, run_cargo};
 use std::fs::{self, File};
 use std::path::{Path, PathBuf};
+use std::process::Command;
 use ticketing_test_servers::releases;
 
 /// Names a directory that has `COMMIT/ticketing-server` for each commit.
 const DIRECTORY_VARIABLE: &str = "TICKETING_TEST_RELEASED";
+/// Names the directory of the checks' tools, which outlasts the clone that they run in.
+const TOOLS_VARIABLE: &str = "CI_TOOLS";
 /// Replaces the profiles of a commit, which optimise some packages also in development.
 const CHEAP_PROFILE: &str = "[profile.dev]\ndebug = false\nincremental = false\nlto = 'off'\n";
 
@@ -24,7 +27,7 @@ pub(super) fn server(commit: &str, is_release: bool) -> Result<PathBuf, String> 
     if let Some(directory) = path_in(DIRECTORY_VARIABLE) {
         return existing(&directory.join(commit).join("ticketing-server"), DIRECTORY_VARIABLE);
     }
-    let home = target_directory()?.join("previous");
+    let home = home()?;
     let server = server_in(&home.join(commit), is_release);
     let failed = |error| format!("building {commit} in {}: {error}", home.display());
     fs::create_dir_all(server.parent().expect("a directory")).map_err(failed)?;
@@ -41,6 +44,17 @@ pub(super) fn server(commit: &str, is_release: bool) -> Result<PathBuf, String> 
         }
     }
     Ok(server)
+}
+
+/// The directory for the servers that this compiler has built.
+fn home() -> Result<PathBuf, String> {
+    let rustc = Command::new("rustc").arg("--version").output();
+    let text = rustc.map_err(|error| format!("rustc --version: {error}"))?.stdout;
+    let text = String::from_utf8_lossy(&text);
+    let version = text.split(' ').nth(1).ok_or("`rustc --version` printed no version")?;
+
+    let parent = path_in(TOOLS_VARIABLE).map_or_else(target_directory, Ok)?;
+    Ok(parent.join("previous").join(version))
 }
 
 /// The commits take turns in one source directory and one target directory, so their dependencies
