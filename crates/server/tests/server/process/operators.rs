@@ -111,7 +111,7 @@ fn an_operators_token_takes_no_lock_and_begins_no_drain() {
     let site = Site::new(&[]);
     let verdict = handshake(&mut connect(site.rig.server.address()), Some(OPERATOR));
     assert_eq!(verdict.ok(), Some(VERDICT_REFUSED));
-    let answer = std::io::read_to_string(site.send("\ndrain begin\n")).expect("text");
+    let answer = io::read_to_string(site.send("\ndrain begin\n")).expect("text");
     assert!(answer.contains("needs the admin socket"), "{answer}");
     site.client().take(1, "k", 1);
 }
