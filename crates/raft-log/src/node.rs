@@ -509,12 +509,6 @@ impl<M: StateMachine> RaftLog<M> {
         self.applied
     }
 
-    /// Returns the number of this node's proposals that have not been applied. They are forgotten
-    /// when it loses leadership.
-    pub fn open_proposal_count(&self) -> usize {
-        self.proposals.count()
-    }
-
     /// Returns the status of this node.
     pub fn status(&self) -> Status {
         let mut members: Vec<_> =

@@ -31,8 +31,4 @@ impl OpenProposals {
     pub(crate) fn clear(&mut self) {
         self.open.clear();
     }
-
-    pub(crate) fn count(&self) -> usize {
-        self.open.len()
-    }
 }
