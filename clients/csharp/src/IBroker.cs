@@ -1,5 +1,6 @@
 using System;
 using System.Collections.Generic;
+using System.Runtime.InteropServices;
 using System.Threading;
 using System.Threading.Tasks;
 
@@ -37,7 +38,17 @@ namespace Ticketing
             // A fake ticket may be expired on purpose, to test LeaseEnded, so its lease isn't checked before the work.
             await using (ticket.ConfigureAwait(false))
             {
-                await work(ticket).ConfigureAwait(false);
+                // The ticket may wrap a real one, which must not be garbage-collected during the work. See Ticket.Hold.
+                GCHandle root = GCHandle.Alloc(ticket);
+                try
+                {
+                    await work(ticket).ConfigureAwait(false);
+                }
+                finally
+                {
+                    root.Free();
+                }
+
                 if (ticket.LeaseEnd.IsCancellationRequested)
                 {
                     throw new LeaseEndedException();
