@@ -5,7 +5,7 @@ import { test } from "node:test";
 import Redlock, { ExecutionError } from "../src/adapters/redlock.js";
 import { runOnce } from "../src/adapters/run-once.js";
 import { wallClock } from "../src/clock.js";
-import { InsufficientLeaseError, type Broker } from "../src/index.js";
+import { InsufficientLeaseError, LeaseEndedError, type Broker } from "../src/index.js";
 import { connect, friendly, serve, TIMES } from "./support/broker.js";
 import { until } from "./support/server.js";
 
@@ -37,6 +37,29 @@ test("a listener that uses up the lease or the budget fails the acquire, and the
   await assert.rejects(broker.acquireSet(["a", "b"], { wait: 5, lease: 120, budget: 90 }), InsufficientLeaseError);
   await until(() => releaseCount === 2, "both releases");
   assert.equal(await broker.withLock("a", { wait: 5, lease: 120 }, () => "done"), "done");
+});
+
+test("if the work ends after the lease, its signal aborts before withLock returns", async (context) => {
+  const skip = skipper(context);
+  const broker = connect((await serve({ onRequest: friendly() })).address);
+  let saved: AbortSignal | undefined;
+  const job = broker.withLock("a", TIMES, ({ signal }) => {
+    saved = signal;
+    skip(MINUTE_MS);
+  });
+  await assert.rejects(job, LeaseEndedError);
+  assert.ok(saved?.reason instanceof LeaseEndedError);
+});
+
+test("a late abandon aborts the signal at once, and a listener that releases shares that release", async (context) => {
+  const skip = skipper(context);
+  const ticket = await connect((await serve({ onRequest: friendly() })).address).acquire("a", TIMES);
+  let listenersRelease: Promise<string> | undefined;
+  ticket.signal.addEventListener("abort", () => void (listenersRelease = ticket.release()));
+  skip(MINUTE_MS);
+  ticket.abandon();
+  assert.equal(listenersRelease, ticket.release());
+  await listenersRelease;
 });
 
 const FORMS: [name: string, lastKey: string, run: (broker: Broker, work: () => Promise<void>) => Promise<void>][] = [
