@@ -26,7 +26,7 @@ export class DroppedTickets {
     this.#timer ??= startTimer(() => this.#registerYoung(), REGISTER_MS, false);
   }
 
-  /** Stops watching for the ticket's garbage collection. Called when its release begins. */
+  /** Stops watching the ticket, because its release has begun or `withLock` will release it. */
   unwatch(ticket: object): void {
     if (!this.#young.delete(ticket)) this.#registry.unregister(ticket);
   }

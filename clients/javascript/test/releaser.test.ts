@@ -82,6 +82,24 @@ test("a garbage-collected ticket is released in the background, with a warning",
   assert.match(String(warn.mock.calls[0]!.arguments[0]), /"k\\u001b\\u009b\\u202e" was garbage-collected.*withLock/);
 });
 
+test("withLock keeps its lock while the work awaits a promise that nothing refers to", async (context) => {
+  context.mock.method(process, "emitWarning", () => undefined);
+  const server = await serve({ onRequest: friendly() });
+  const broker = connect(server.address);
+  let token: bigint | undefined;
+  void broker.withLock("endless", TIMES, (ticket) => {
+    token = ticket.token;
+    return new Promise(() => undefined);
+  });
+  await until(() => token !== undefined, "the work");
+
+  // Once this younger ticket has been collected, the block's ticket has had its turn too.
+  await broker.acquire("dropped", TIMES);
+  await collectUntilRelease(server);
+  await broker.close();
+  assert.ok(!server.requests.some((request) => request.op === "R" && request.token === token));
+});
+
 test("a ticket is not garbage-collected before its signal has aborted, and then without a warning", async (context) => {
   const warn = context.mock.method(process, "emitWarning");
   const server = await serve({ onRequest: friendly() });
