@@ -239,7 +239,13 @@ static int count_trusted(const char *separator) {
 
     X509_STORE *store = X509_STORE_new();
     const char *problem = ca_file_load(store, path);
+#if OPENSSL_VERSION_NUMBER >= 0x40000000L
+    STACK_OF(X509_OBJECT) *objects = X509_STORE_get1_objects(store);
+    int count = sk_X509_OBJECT_num(objects);
+    sk_X509_OBJECT_pop_free(objects, X509_OBJECT_free);
+#else
     int count = sk_X509_OBJECT_num(X509_STORE_get0_objects(store));
+#endif
     X509_STORE_free(store);
     unlink(path);
 
