@@ -2,7 +2,6 @@ package ticketing_test
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"log"
 	"time"
@@ -39,7 +38,7 @@ func ExampleTicket_Context() {
 
 	ctx, cancel := ticket.Context(context.Background())
 	defer cancel()
-	if err := work(ctx, ticket.Token()); errors.Is(context.Cause(ctx), ticketing.ErrLeaseEnded) {
+	if err := work(ctx, ticket.Token()); ticket.Remaining() <= 0 {
 		log.Print("the work took longer than the lease: ", err)
 	} else if err != nil {
 		log.Print("the work failed: ", err)
