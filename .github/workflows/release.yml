@@ -1,10 +1,12 @@
 # Makes and tries the packages for a tag, and attaches them to a draft of the release. See packaging/RELEASING.md.
+# A manual run is a rehearsal: it makes and tries the packages, but creates no draft.
 # This workflow has not run on a host yet.
 name: Release
 
 on:
   push:
     tags: ["v[0-9]*"]
+  workflow_dispatch:
 
 permissions:
   contents: read
@@ -37,6 +39,7 @@ jobs:
       - name: Keep Maven's files in the runner's HOME, which Java ignores
         run: mkdir -p ~/.m2 && ln -s ~/.m2 ~root/.m2
       - name: Check that the tag has the version of packaging/project.toml
+        if: github.ref_type == 'tag'
         run: grep --fixed-strings --line-regexp "version = \"${GITHUB_REF_NAME#v}\"" packaging/project.toml
       - run: .ci/packages.sh
         env:
@@ -51,6 +54,8 @@ jobs:
   # Only this job may write, and it runs no code of the project or its dependencies.
   draft:
     needs: packages
+    # A manual run can be started on a tag too, so check the event instead of the ref.
+    if: github.event_name == 'push'
     runs-on: ubuntu-24.04
     timeout-minutes: 15
     permissions:
