@@ -2,9 +2,8 @@
 //! the token can go unnoticed for days, because calls only fail once it becomes the leader.
 
 use crate::exit::{Code, UNAUTHORIZED, UNREACHABLE};
-use crate::progress::REFUSED;
 use std::time::Duration;
-use ticketing_client::{Event, split_addresses};
+use ticketing_client::{Event, TOKEN_REFUSED, split_addresses};
 use tokio::sync::watch;
 use tokio::time::timeout;
 
@@ -67,9 +66,24 @@ impl Address {
     pub(crate) fn failure(&self) -> Option<(&str, Code)> {
         match &self.outcome {
             Some(Ok(())) => None,
-            Some(Err(reason)) if reason.contains(REFUSED) => Some((reason, UNAUTHORIZED)),
+            Some(Err(reason)) if reason == TOKEN_REFUSED => Some((reason, UNAUTHORIZED)),
             Some(Err(reason)) => Some((reason, UNREACHABLE)),
             None => Some(("no answer", UNREACHABLE)),
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_reason_that_only_quotes_a_refusal_is_not_one() {
+        let code = |reason: &str| {
+            let address = Address { text: "a".into(), outcome: Some(Err(reason.into())) };
+            address.failure().expect("a failure").1
+        };
+        assert_eq!(code(TOKEN_REFUSED), UNAUTHORIZED);
+        assert_eq!(code(&format!("TLS: only valid for {TOKEN_REFUSED}")), UNREACHABLE);
     }
 }

@@ -9,7 +9,7 @@ use std::convert::Infallible;
 use std::future::pending;
 use std::io::{self, IsTerminal};
 use std::time::Duration;
-use ticketing_client::{Broker, Error, Event};
+use ticketing_client::{Broker, Error, Event, TOKEN_REFUSED};
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep};
 
@@ -19,8 +19,6 @@ const SILENT_WAIT: Duration = Duration::from_millis(300);
 const SILENT_CONNECT: Duration = Duration::from_secs(2);
 /// Waits up to this long get no warning about a refused token, because the error follows soon.
 const SHORT_WAIT: Duration = Duration::from_secs(3);
-/// Text in the client's disconnect reason that shows that the server refused the handshake.
-pub(crate) const REFUSED: &str = "refused the token";
 
 /// The latest state of each address: `Ok` if connected, otherwise the reason for the failure.
 type States = BTreeMap<String, Result<(), String>>;
@@ -83,7 +81,7 @@ impl Progress {
     pub(crate) async fn report_refusal(&self, lock: &Lock, messages: &Messages) -> Infallible {
         if lock.whole_wait() > SHORT_WAIT {
             let is_refusal =
-                |state: &Result<_, String>| state.as_ref().is_err_and(|why| why.contains(REFUSED));
+                |state: &Result<_, String>| state.as_ref().is_err_and(|why| why == TOKEN_REFUSED);
             // Don't warn while any node is connected, because the call may still succeed.
             let is_refused = |states: &States| {
                 states.values().any(is_refusal) && !states.values().any(Result::is_ok)

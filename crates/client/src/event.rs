@@ -7,6 +7,11 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 use std::time::Duration;
 
+/// The reason in [`Event::Disconnected`] when the server refuses the handshake. The command line
+/// uses it to tell a refusal from an unreachable server.
+#[doc(hidden)]
+pub const TOKEN_REFUSED: &str = "the server refused the token";
+
 /// A definite answer to a release. In both cases the lock is no longer held.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ReleaseOutcome {
