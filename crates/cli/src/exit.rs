@@ -4,7 +4,7 @@ use crate::sys::ending_signal;
 use std::collections::BTreeSet;
 use std::fmt::Display;
 use std::process::{ExitCode, ExitStatus};
-use ticketing_client::Error;
+use ticketing_client::{Error, KEY_FOR_NAME_ADVICE};
 
 /// An exit code. [`HELP`] lists them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -123,7 +123,7 @@ impl From<Error> for Failure {
         };
         // Drop the client's advice to use `key_for_name`, which a shell script can't call.
         let text = error.to_string();
-        Self::new(code, text.rsplit_once("; key_for_name ").map_or(&*text, |(rule, _)| rule))
+        Self::new(code, text.strip_suffix(KEY_FOR_NAME_ADVICE).unwrap_or(&text))
     }
 }
 

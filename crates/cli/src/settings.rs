@@ -9,7 +9,8 @@ use std::io::{self, IsTerminal};
 use std::path::PathBuf;
 use ticketing_auth::{TokenSet, bare, is_url, path_warning, visible_path, without_url_tokens};
 use ticketing_client::{
-    Broker, BrokerBuilder, Error, Tls, split_addresses, url_paths, url_without_token,
+    Broker, BrokerBuilder, Error, MISSING_TOKEN_ADVICE, Tls, split_addresses, url_paths,
+    url_without_token,
 };
 
 /// The environment variable for the token.
@@ -241,7 +242,7 @@ impl Settings {
             failure.problem = problem;
         } else if is_refused && !self.has_colon_in_token() {
             failure.problem = REFUSED.into();
-        } else if failure.problem.contains(" without a token: ") {
+        } else if failure.problem.ends_with(MISSING_TOKEN_ADVICE) {
             // Without a token, the client rejects non-loopback addresses before it even connects.
             failure.problem.extend(self.outer_remedy().map(|remedy| format!("; {remedy}")));
         }

@@ -82,6 +82,14 @@ async fn the_address_cannot_be_connected_to() {
 }
 
 #[tokio::test]
+async fn an_invalid_key_gets_no_advice_about_a_rust_function() {
+    let server = Server::start(refuse).await;
+    let message = failure(server.address, &["a b"], &[]).await;
+    assert!(message.starts_with("64: ") && message.contains("1 to 128 bytes"), "{message}");
+    assert!(!message.contains("key_for_name"), "{message}");
+}
+
+#[tokio::test]
 async fn the_token_is_wrong() {
     let server = Server::start(refuse).await;
     let token = [("TICKETING_TOKEN", "not what this server accepts")];

@@ -1,6 +1,6 @@
 //! Checked keys. A call and its ticket share them without copying.
 
-use crate::error::Error;
+use crate::error::{Error, KEY_FOR_NAME_ADVICE};
 use std::fmt;
 use std::sync::Arc;
 use ticketing_wire_codec::limits::{KEY_SIZE_BYTES_MAX, SET_KEY_COUNT_MAX};
@@ -99,8 +99,8 @@ fn checked(key: &[u8]) -> Result<&str, Error> {
 
     let start = String::from_utf8_lossy(&key[..key.len().min(KEY_SIZE_BYTES_MAX)]);
     Err(Error::invalid(format!(
-        "key {start:?} ({} bytes): a key is 1 to 128 bytes of UTF-8 without space, LF and CR; \
-         key_for_name makes a key from any other name",
+        "key {start:?} ({} bytes): a key is 1 to 128 bytes of UTF-8 without space, LF and CR\
+         {KEY_FOR_NAME_ADVICE}",
         key.len()
     )))
 }
