@@ -122,5 +122,5 @@ async fn a_missing_or_failing_program_is_explained() {
     assert!(text.contains("/no/such/server") && text.contains("install"), "{text}");
     let two = TestServer::builder().program(server_program().await).nodes(2);
     let text = two.start().expect_err("no cluster has two nodes").to_string();
-    assert!(text.contains("ended before it was ready") && text.contains("--nodes"), "{text}");
+    assert!(text.contains("before it was ready") && text.contains("--nodes"), "{text}");
 }

@@ -28,7 +28,9 @@ pub enum ClusterIdFault {
     #[error("the checksum does not match; copy the whole id again")]
     Check,
     /// The text does not consist of 66 hex digits.
-    #[error("not a cluster id (66 hex digits); take one from `ticketing-server cluster new`")]
+    #[error(
+        "not a cluster id (66 hex digits); copy the id that `ticketing-server cluster new` printed"
+    )]
     Form,
     /// The id has an unknown version.
     #[error("created by another version of ticketing-server; use that version or a new id")]

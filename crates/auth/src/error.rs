@@ -21,7 +21,7 @@ pub enum TokenFault {
     #[error("the token has more than {TOKEN_SIZE_BYTES_MAX} bytes")]
     TooLong,
     /// The token has fewer than [`TOKEN_SIZE_BYTES_MIN`] bytes.
-    #[error("the token has {size} bytes, fewer than {TOKEN_SIZE_BYTES_MIN}")]
+    #[error("the token has {size} bytes, but needs at least {TOKEN_SIZE_BYTES_MIN}")]
     TooShort {
         /// The size of the token.
         size: usize,
@@ -42,11 +42,11 @@ pub enum TokenError {
         fault: TokenFault,
     },
     /// The token file is empty or has only blank lines.
-    #[error("token file {} is empty; write one token per line", visible_path(path))]
+    #[error("token file {} is empty; add one token per line", visible_path(path))]
     FileEmpty { path: PathBuf },
     /// The token file is too large or has too many tokens.
     #[error(
-        "token file {} is too large; it may have {TOKEN_COUNT_MAX} tokens of up to \
+        "token file {} is too large; the limit is {TOKEN_COUNT_MAX} tokens of up to \
          {TOKEN_SIZE_BYTES_MAX} bytes, one per line",
         visible_path(path)
     )]
@@ -69,7 +69,7 @@ pub enum TokenError {
 impl TokenFault {
     const fn remedy_in_file(self) -> &'static str {
         match self {
-            Self::Empty => "write a token, or remove the line",
+            Self::Empty => "add a token, or remove the line",
             fault => fault.remedy(),
         }
     }
@@ -78,7 +78,7 @@ impl TokenFault {
         match self {
             Self::Comment => "add a token that does not begin with #",
             Self::Empty => "set a token, or unset it to run without one on loopback",
-            Self::LineBreak => "write one token without line breaks, or use a token file",
+            Self::LineBreak => "set a single token without line breaks, or use a token file",
             Self::TooLong => "use a shorter one, such as 32 random bytes in hex",
             Self::TooShort { .. } => "use a longer one, such as 32 random bytes in hex",
         }

@@ -159,12 +159,12 @@ mod tests {
     #[test]
     fn errors_in_files_name_the_file_the_line_and_the_remedy() {
         for (content, text) in [
-            (String::new(), "token file tokens is empty; write one token per line"),
-            ("\n".into(), "token file tokens is empty; write one token per line"),
+            (String::new(), "token file tokens is empty; add one token per line"),
+            ("\n".into(), "token file tokens is empty; add one token per line"),
             (
                 format!("{FIRST}\nshort\n"),
-                "token file tokens: line 2: the token has 5 bytes, fewer than 16; use a longer \
-                 one, such as 32 random bytes in hex",
+                "token file tokens: line 2: the token has 5 bytes, but needs at least 16; use a \
+                 longer one, such as 32 random bytes in hex",
             ),
             (
                 "\n# changed by the operator\n".into(),
@@ -173,7 +173,7 @@ mod tests {
             ),
             (
                 format!("{FIRST}\n").repeat(TOKEN_COUNT_MAX + 1),
-                "token file tokens is too large; it may have 16 tokens of up to 4096 bytes, one \
+                "token file tokens is too large; the limit is 16 tokens of up to 4096 bytes, one \
                  per line",
             ),
         ] {

@@ -4,7 +4,7 @@ use std::fmt;
 use std::time::Duration;
 use ticketing_auth::{bare, parse_duration};
 
-const FORMAT: &str = "give a number with a unit: ms, s, m or h, as in 30s or 1500ms";
+const FORMAT: &str = "expected a number with a unit (ms, s, m or h), such as 30s or 1500ms";
 /// The longest duration to accept, so that clocks can't overflow. Most flags have a stricter limit.
 const DURATION_MAX: Duration = Duration::from_millis(u64::MAX);
 
@@ -26,7 +26,7 @@ impl Given {
         if given.time.subsec_nanos() == 0 && !given.time.is_zero() {
             Ok(given)
         } else {
-            Err("give whole seconds, at least 1s, as in 30s or 2m".into())
+            Err("expected whole seconds, at least 1s, such as 30s or 2m".into())
         }
     }
 }
@@ -40,7 +40,9 @@ impl fmt::Display for Given {
 pub(crate) fn parse(text: &str) -> Result<Duration, String> {
     match parse_duration(text) {
         Ok(duration) if duration <= DURATION_MAX => Ok(duration),
-        Ok(_) | Err(humantime::DurationError::NumberOverflow) => Err("it is too long".into()),
+        Ok(_) | Err(humantime::DurationError::NumberOverflow) => {
+            Err("the duration is too long".into())
+        }
         Err(_) => Err(FORMAT.into()),
     }
 }

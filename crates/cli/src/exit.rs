@@ -45,22 +45,22 @@ Exit codes:
   0-255  exit code of the command; 128 + n if signal n ended it
   64     usage error: a flag, a variable or a value is wrong
   65     the server rejected the request's values
-  69     no server could be reached, or none grants locks: the cluster has no
-         leader, or the service waits for old leases to end after a crash,
-         or an operator has begun a drain
-  70     an error on this machine
+  69     no server could be reached, or none is granting locks: the cluster has
+         no leader, the service is waiting for old leases to expire after a
+         crash, or an operator has started a drain
+  70     a local error, such as reaching the process or open file limit
   75     the lock was not granted within --wait or --wait-max, or too late for
-         --budget, or the server was at capacity, or the run was skipped for
-         --hold-min; see --skip-exit-code
+         --budget, or the server was at capacity, or the run was skipped
+         because of --hold-min; see --skip-exit-code
   76     indeterminate: the acquire got no definite answer, so the command was not
-         run; the lock may be held until its lease ends
-  77     the server refused the token, or its cluster has another fingerprint
-  78     ping: several single servers answer at the address
+         run; the lock may be held until its lease expires
+  77     the server refused the token, or the cluster fingerprint does not match
+  78     ping: several independent servers answer at the same address
          lock: the server does not allow long holds, which --hold-max needs
-  124    the end of the lease cut the command off, but it exited with 0
+  124    the command was stopped because the lease was expiring, but exited with 0
   126    the command could not be started
   127    the command was not found
-Messages of ticketing itself go to standard error and begin with \"ticketing:\".";
+Messages from ticketing itself go to standard error and begin with \"ticketing:\".";
 
 /// An error that ends the program.
 #[derive(Debug)]

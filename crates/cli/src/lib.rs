@@ -76,7 +76,7 @@ pub fn main() -> ExitCode {
         Ok(Role::Front(front)) => return front.run(),
         Ok(Role::Keeper(keeper)) => Some(keeper),
         Err(error) => {
-            let remedy = "raise the limits of processes and open files";
+            let remedy = "raise the process and open file limits";
             say_now(format_args!("cannot start a process: {error}; {remedy}"));
             return exit::INTERNAL.into();
         }
@@ -85,7 +85,7 @@ pub fn main() -> ExitCode {
     let messages = match Messages::start() {
         Ok(messages) => messages,
         Err(error) => {
-            say_now(format_args!("cannot start a thread: {error}; raise the limit of processes"));
+            say_now(format_args!("cannot start a thread: {error}; raise the process limit"));
             return exit::INTERNAL.into();
         }
     };
@@ -115,7 +115,7 @@ fn run(
     let runtime = match Builder::new_current_thread().enable_all().build() {
         Ok(runtime) => runtime,
         Err(error) => {
-            messages.say(format_args!("cannot start: {error}; raise the limit of open files"));
+            messages.say(format_args!("cannot start: {error}; raise the open file limit"));
             return exit::INTERNAL.into();
         }
     };

@@ -21,8 +21,8 @@ use tokio::time::Instant;
 /// Minimum wait for the lock while probing the minimum-hold key. If our probe makes the lock's
 /// holder skip its run, this gives it time to release the lock to us.
 const WAIT_MIN: Duration = Duration::from_secs(1);
-const TOO_LATE: &str = "the lock was granted with too little of its lease left, so the command \
-                        was not run; try again, or give a shorter --budget";
+const TOO_LATE: &str = "the lock was granted with too little of its lease left, so the command was \
+                        not run; try again, or use a shorter --budget";
 
 /// The locks that were granted.
 #[derive(Default)]
@@ -225,14 +225,16 @@ async fn release(ticket: &TicketSet, messages: &Messages) {
         Ok(ReleaseOutcome::Released) => {}
         Ok(ReleaseOutcome::NotHeld) => {
             messages.say(
-                "the lock was no longer held when the command ended: its lease had ended, an \
-                 operator had released it, or the server had restarted; check the fencing token \
-                 in the database",
+                "the lock was no longer held when the command ended: its lease had expired, an \
+                 operator had released it, or the server had restarted; check the fencing token in \
+                 your database to see whether another client has written since",
             );
         }
         Err(Error::ReleaseUnconfirmed) => messages.say(Error::ReleaseUnconfirmed),
         Err(error) => {
-            messages.say(format_args!("not released: {error}; the lock ends with its lease"));
+            messages.say(format_args!(
+                "the lock was not released: {error}; it will be freed when its lease expires"
+            ));
         }
     }
 }

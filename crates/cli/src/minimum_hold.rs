@@ -33,20 +33,22 @@ impl MinimumHold {
         let usage = |problem| Err(Failure::new(USAGE, problem));
         if hold_min.time > LEASE_MAX {
             let longest = write(LEASE_MAX);
-            return usage(format!("--hold-min {hold_min}: it must be 1s to {longest}"));
+            return usage(format!("--hold-min {hold_min}: must be between 1s and {longest}"));
         }
 
         let hold_keys: Vec<String> = keys.iter().map(|key| format!("{key}{SUFFIX}")).collect();
         for (key, hold_key) in keys.iter().zip(&hold_keys) {
             if hold_key.len() > KEY_SIZE_BYTES_MAX {
                 return usage(format!(
-                    "a key of {} bytes: with --hold-min it may have {} at most; shorten it",
+                    "a key is {} bytes long, but the limit with --hold-min is {}; shorten it",
                     key.len(),
                     KEY_SIZE_BYTES_MAX - SUFFIX.len()
                 ));
             }
             if keys.contains(hold_key) {
-                return usage(format!("key {hold_key:?}: --hold-min needs it; choose another"));
+                return usage(format!(
+                    "key {hold_key:?} is used internally by --hold-min; choose a different key"
+                ));
             }
         }
         Ok(Self { keys: hold_keys, lease: hold_min.time, skipped })
@@ -109,6 +111,6 @@ impl MinimumHold {
     }
 
     fn skip(&self) -> Failure {
-        Failure::new(self.skipped, "skipped: the --hold-min of the last run is not over")
+        Failure::new(self.skipped, "skipped: the previous run's --hold-min has not expired yet")
     }
 }

@@ -18,9 +18,9 @@ const LEASE: Duration = Duration::from_secs(5);
 const ALL_LIMIT: Duration = Duration::from_secs(16);
 /// How long to wait for a silent address before warning about it, when `--all` isn't given.
 const WARNING_LIMIT: Duration = Duration::from_secs(1);
-const SEVERAL: &str = "several servers answer at this address: one key was granted twice, so locks \
-                       exclude nothing; run one server behind it, or a cluster whose nodes each \
-                       have an address";
+const SEVERAL: &str = "several servers answer at this address and granted the same key twice, so \
+                       locks are not exclusive; run only one server there, or a cluster with one \
+                       address per node";
 
 pub(crate) async fn run(ping: Ping, messages: &Messages) -> Result<Code, Failure> {
     let addresses = Addresses::new(&ping.settings.hosts());
@@ -55,13 +55,16 @@ async fn check_addresses(
         } else if let Some(reason) = reason
             && is_any_usable
         {
-            messages.say(format_args!("warning: {text}: {reason}; calls fail if this node leads"));
+            messages.say(format_args!(
+                "warning: {text}: {reason}; requests will fail if this node becomes the leader"
+            ));
         }
     }
 
     match tried.iter().find_map(|address| Some((&address.text, address.failure()?.1))) {
         Some((text, code)) if ping.all => {
-            let remedy = "check its server, the way to it, and its token and TLS settings";
+            let remedy = "check that the server is running and reachable, and that the token and \
+                          TLS settings match";
             Err(Failure::new(code, format!("{text} cannot be used; {remedy}")))
         }
         _ => Ok(()),
@@ -74,12 +77,13 @@ async fn check_and_measure(ping: &Ping, brokers: &[Broker]) -> Result<(), Failur
     let key = ping.key.clone().unwrap_or_else(new_key);
     let options = AcquireOptions::new().wait(Duration::ZERO).lease(LEASE);
     let explain = |error| match error {
-        Error::Timeout => {
-            Failure::new(NOT_ACQUIRED, format!("{key} is held; give a --key that is not in use"))
-        }
+        Error::Timeout => Failure::new(
+            NOT_ACQUIRED,
+            format!("{key} is already locked; pass a --key that is not in use"),
+        ),
         Error::Rejected(ErrorCode::BadKey) => {
             let mut failure = Failure::of_rights(std::slice::from_ref(&key));
-            failure.problem += ", or give a --key that the token may lock";
+            failure.problem += ", or pass a --key that the token is allowed to lock";
             failure
         }
         error => ping.settings.explain(error),
@@ -142,7 +146,10 @@ fn print(line: &str) -> Result<bool, Failure> {
         Ok(()) => Ok(true),
         Err(error) if error.kind() == ErrorKind::BrokenPipe => Ok(false),
         Err(error) => {
-            let problem = format!("cannot write to standard output: {error}; check its target");
+            let problem = format!(
+                "cannot write to standard output: {error}; check the file or pipe that it is \
+                 redirected to"
+            );
             Err(Failure::new(INTERNAL, problem))
         }
     }

@@ -89,7 +89,7 @@ impl Progress {
             let _ = self.0.subscribe().wait_for(is_refused).await;
             let problem = lock.settings.explain(Error::Unauthorized).problem;
             let end =
-                if lock.wait_max.is_some() { "for a few seconds" } else { "until --wait ends" };
+                if lock.wait_max.is_some() { "for a few seconds" } else { "until --wait runs out" };
             messages.say(format_args!("warning: {problem}; trying again {end}"));
         }
         pending().await

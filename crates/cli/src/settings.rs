@@ -34,8 +34,8 @@ pub(crate) struct Settings {
     #[arg(long, env = URL_VARIABLE, hide_env_values = true, value_name = "URL")]
     url: Option<String>,
 
-    /// Server as HOST or HOST:PORT, with brackets around an IPv6 address. For a cluster, its 3 or 5
-    /// nodes, separated by commas.
+    /// Server as HOST or HOST:PORT, with brackets around an IPv6 address. For a cluster, list all 3
+    /// or 5 nodes, separated by commas.
     #[arg(
         long,
         alias = "address",
@@ -47,28 +47,27 @@ pub(crate) struct Settings {
     )]
     addresses: Vec<String>,
 
-    /// Identity of the cluster: 64 hexadecimal digits, printed by its nodes at startup.
+    /// The cluster's fingerprint: 64 hexadecimal digits, printed by its nodes at startup.
     #[arg(long, env = "TICKETING_FINGERPRINT", hide_env_values = true, value_name = "HEX")]
     fingerprint: Option<String>,
 
-    /// File whose first token is the client token. The variable TICKETING_TOKEN can hold the
-    /// token instead. Not needed on loopback if the server has no token.
+    /// File containing the client token. If it lists several, the first is used. Alternatively, set
+    /// TICKETING_TOKEN. Not needed on loopback if the server has no token.
     #[arg(long, env = "TICKETING_TOKEN_FILE", hide_env_values = true, value_name = "PATH")]
     token_file: Option<PathBuf>,
 
-    /// TLS 1.2 or 1.3: off, system (trust the operating system's authorities), or insecure (accept
-    /// any certificate, for experiments only) [default: off, unless --tls-ca is set]
+    /// Whether to use TLS (1.2 or 1.3): off, system (trust the operating system's CAs), or insecure
+    /// (accept any certificate, for experiments only) [default: off, unless --tls-ca is set]
     #[arg(long, env = "TICKETING_TLS", hide_env_values = true, value_name = "MODE")]
     #[arg(value_parser = TlsMode::parse)]
     tls: Option<TlsMode>,
 
-    /// Use TLS and trust the certificate authorities in this PEM file. Cannot be combined with
-    /// --tls.
+    /// Use TLS and trust the CA certificates in this PEM file. Cannot be combined with --tls.
     #[arg(long, env = "TICKETING_TLS_CA", hide_env_values = true, value_name = "PATH")]
     tls_ca: Option<PathBuf>,
 
-    /// Name that the server's certificate must be valid for, if it is not the host of the address.
-    /// Needs TLS.
+    /// Name that the server's certificate must be valid for, if it differs from the host that you
+    /// connect to. Requires TLS.
     #[arg(long, env = "TICKETING_TLS_SERVER_NAME", hide_env_values = true, value_name = "NAME")]
     tls_server_name: Option<String>,
 
@@ -99,7 +98,7 @@ enum TlsMode {
 
 impl TlsMode {
     fn parse(text: &str) -> Result<Self, &'static str> {
-        Self::from_str(bare(text), true).map_err(|_| "give off, system or insecure")
+        Self::from_str(bare(text), true).map_err(|_| "expected off, system or insecure")
     }
 }
 
@@ -110,15 +109,16 @@ impl Settings {
         self.refuse_misplaced_url()?;
         if self.has_default_address && io::stderr().is_terminal() {
             let address = self.hosts();
-            messages.say(format_args!("{URL_VARIABLE} is not set, so the server is {address}"));
+            messages
+                .say(format_args!("{URL_VARIABLE} is not set; using the default server {address}"));
         }
 
         let (url_token_file, url_ca) = self.url.as_deref().map(url_paths).unwrap_or_default();
         for (name, path) in [
             ("--token-file", &self.token_file),
             ("--tls-ca", &self.tls_ca),
-            ("token_file of the URL", &url_token_file),
-            ("ca of the URL", &url_ca),
+            ("token_file in the URL", &url_token_file),
+            ("ca in the URL", &url_ca),
         ] {
             if let Some(warning) = path.as_deref().and_then(path_warning) {
                 messages.say(format_args!("warning: {name}: {warning}"));
@@ -134,8 +134,8 @@ impl Settings {
         if let Some(name) = &self.tls_server_name {
             if self.url.is_none() && matches!(tls, None | Some(Tls::Off)) {
                 return Err(usage(
-                    "--tls-server-name (TICKETING_TLS_SERVER_NAME) without TLS: add --tls system \
-                     or --tls-ca, or remove the name",
+                    "--tls-server-name (TICKETING_TLS_SERVER_NAME) is set, but TLS is off; add \
+                     --tls system or --tls-ca, or remove the name",
                 ));
             }
             builder = builder.tls_server_name(bare(name));
@@ -197,9 +197,9 @@ impl Settings {
         ];
 
         match settings.into_iter().find(|(_, has_url)| *has_url) {
-            Some((name, _)) => {
-                Err(usage(format!("{name} takes no URL; give that to --url or {URL_VARIABLE}")))
-            }
+            Some((name, _)) => Err(usage(format!(
+                "{name} does not accept a URL; use --url or {URL_VARIABLE} instead"
+            ))),
             None => Ok(()),
         }
     }
@@ -269,7 +269,7 @@ impl Settings {
     fn outer_remedy(&self) -> Option<String> {
         env::var_os(FENCING_TOKEN_VARIABLE)?;
         let name = if self.url.is_some() { "the token" } else { TOKEN_VARIABLE };
-        Some(format!("the outer `ticketing lock` passes {name} on only with --pass-token"))
+        Some(format!("the outer `ticketing lock` needs --pass-token to pass {name} to its command"))
     }
 
     /// Returns the TLS mode. Fails on contradictory settings, which could give less security than
@@ -281,7 +281,7 @@ impl Settings {
                 let value = mode.to_possible_value().expect("no mode is hidden");
                 return Err(usage(format!(
                     "--tls {} (TICKETING_TLS) and --tls-ca {} (TICKETING_TLS_CA) contradict each \
-                     other; use --tls-ca alone for TLS with that authority",
+                     other; use --tls-ca alone for TLS with that CA",
                     value.get_name(),
                     visible_path(path)
                 )));

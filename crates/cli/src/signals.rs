@@ -137,7 +137,7 @@ fn listen(number: i32) -> Result<Signal, Failure> {
 }
 
 fn failure(error: impl Display) -> Failure {
-    Failure::new(INTERNAL, format!("cannot handle signals: {error}; raise the limit of open files"))
+    Failure::new(INTERNAL, format!("cannot handle signals: {error}; raise the open file limit"))
 }
 
 #[cfg(test)]

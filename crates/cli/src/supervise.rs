@@ -147,8 +147,8 @@ impl<'a> Supervisor<'a> {
                 return code;
             } else if is_due {
                 self.messages.say(
-                    "the command left processes behind: terminating them; make it wait for them, \
-                     or add --wait-all",
+                    "the command left processes behind: terminating them; make the command wait \
+                     for them, or add --wait-all",
                 );
                 self.terminate(Termination::Stop).await;
                 return code;
@@ -173,7 +173,7 @@ impl<'a> Supervisor<'a> {
         let is_sudden = self.terms.is_long_hold() || jump.is_some();
         let is_lost = is_sudden && self.ticket.remaining().is_zero();
         if !is_lost && !self.terminate(Termination::CutOff).await {
-            self.messages.say(format_args!("{cause}: killing the command; give a longer --grace"));
+            self.messages.say(format_args!("{cause}: killing the command; use a longer --grace"));
         }
     }
 
@@ -218,8 +218,8 @@ impl<'a> Supervisor<'a> {
             }
         }
         self.messages.say(
-            "processes of the command cannot be killed; end them by hand: they may still use what \
-             the lock protects, so it is held until its lease ends",
+            "some of the command's processes cannot be killed; stop them manually. They may still \
+             be using the protected resource, so the lock stays held until its lease expires",
         );
         false
     }

@@ -128,7 +128,7 @@ impl TestServerBuilder {
         let name = visible_path(&self.program);
         let mut process = Process::start(self.command()).map_err(|error| {
             let remedy = "install the server with `pip install ticketing-server`, `npm install -g \
-                          ticketing-server` or from a release, or give its path to `program`";
+                          ticketing-server` or from a release, or pass its path to `program`";
             io::Error::new(error.kind(), format!("cannot run {name}: {error}; {remedy}"))
         })?;
 
@@ -140,11 +140,11 @@ impl TestServerBuilder {
                 Some(url) => {
                     return Ok(TestServer { url: url.into(), brokers: Mutex::default(), process });
                 }
-                None if line.is_empty() => "ended before it was ready".into(),
+                None if line.is_empty() => "exited before it was ready".into(),
                 None => "did not print TICKETING_URL as its first line".into(),
             },
             Err(RecvTimeoutError::Timeout) => format!("was not ready within {START_LIMIT:?}"),
-            Err(RecvTimeoutError::Disconnected) => "could not be read".into(),
+            Err(RecvTimeoutError::Disconnected) => "produced output that could not be read".into(),
         };
 
         drop(process);

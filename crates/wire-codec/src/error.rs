@@ -41,21 +41,21 @@ macro_rules! error_codes {
 error_codes! {
     /// A key is empty, too long or not UTF-8, or contains a space, LF or CR. Also sent for a key or
     /// a renewal that the server doesn't permit.
-    BadKey = 1, "ARSG", "a key breaks the key rule";
+    BadKey = 1, "ARSG", "a key is invalid";
     /// The lease is out of range.
     BadLease = 2, "AS", "lease out of range";
     /// The server or node can't serve the request now, for example because it is starting, draining
     /// or stopping. Also sent to a waiter that is skipped because its client seems frozen.
-    NotActive = 3, "ARSG", "this server or node does not serve yet, or no longer";
+    NotActive = 3, "ARSG", "this server or node is not currently granting locks";
     /// No leader is known, or there is no majority.
     NoLeader = 4, "ARSG", "no leader known, or no majority";
     /// The number of keys is outside 2–16, or they are not strictly ascending.
-    BadKeySet = 5, "SG", "count outside 2-16, or keys not strictly ascending";
+    BadKeySet = 5, "SG", "a key set must have 2 to 16 keys in strictly ascending order";
     /// The release doesn't list exactly the keys that were granted with its token. At least one of
     /// the listed keys is still held with that token.
-    GroupMismatch = 6, "RG", "the token is current but was granted for another set of keys";
+    GroupMismatch = 6, "RG", "the token is current but was granted for a different set of keys";
     /// The token is 0.
-    BadToken = 7, "RG", "token 0";
+    BadToken = 7, "RG", "the fencing token must not be 0";
 }
 
 impl ErrorCode {
@@ -135,8 +135,8 @@ impl fmt::Display for ReplyFault {
             Self::BodyLength => "reply body length does not match the opcode",
             Self::NotInCluster => "leader announcement outside cluster mode",
             Self::RequestIdZero => "request id of a reply is 0",
-            Self::Slot => "slot is outside the cluster",
-            Self::TokenZero => "token of a grant is 0",
+            Self::Slot => "slot number is out of range for this cluster",
+            Self::TokenZero => "a lock was granted with the invalid fencing token 0",
             Self::UnknownCode => "unknown error code",
             Self::UnknownOpcode => "unknown reply opcode",
         })
@@ -148,8 +148,8 @@ impl fmt::Display for HelloFault {
         f.write_str(match self {
             Self::Magic => "not a Ticketing server (wrong magic)",
             Self::Mode => "unknown mode in the server's hello",
-            Self::Slot => "slot in the server's hello does not fit its mode",
-            Self::Version => "server speaks another wire version",
+            Self::Slot => "slot in the server's hello is not valid for its mode",
+            Self::Version => "the server uses a different protocol version",
         })
     }
 }

@@ -42,8 +42,11 @@ impl Processes {
         _front: Option<Infallible>,
     ) -> Result<Self, Failure> {
         let unwatched = |error| {
-            let remedy = "run ticketing outside of a sandbox that forbids job objects";
-            Failure::new(INTERNAL, format!("cannot put the command into a job: {error}; {remedy}"))
+            let remedy = "if a sandbox forbids job objects, run ticketing outside it";
+            Failure::new(
+                INTERNAL,
+                format!("cannot add the command to a Windows job object: {error}; {remedy}"),
+            )
         };
         let job = Job::new().map_err(unwatched)?;
         let mut command = spawn_suspended(words, variables)?;
@@ -110,9 +113,9 @@ fn spawn_suspended(words: &[OsString], variables: &[Variable]) -> Result<Child, 
     command.spawn().map_err(|error| {
         let (code, remedy) = match error.kind() {
             ErrorKind::NotFound => {
-                (NOT_FOUND, "check its name and PATH; a script needs its `.cmd`")
+                (NOT_FOUND, "check its name and PATH; for a script, include the `.cmd` extension")
             }
-            _ => (CANNOT_START, "check that it is a program"),
+            _ => (CANNOT_START, "check that it is executable"),
         };
         Failure::new(code, format!("cannot run {}: {error}; {remedy}", program.display()))
     })

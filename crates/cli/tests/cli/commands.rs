@@ -93,7 +93,7 @@ async fn a_nested_call_gets_the_token_with_the_flag_that_its_message_names() {
     for (inner, expected) in inner {
         let refused = nested(&[], inner).await;
         assert_eq!(code(&refused), expected, "{refused:?}");
-        assert!(stderr(&refused).contains("only with --pass-token"), "{refused:?}");
+        assert!(stderr(&refused).contains("needs --pass-token"), "{refused:?}");
     }
     let alone = output(ticketing(address, &["lock", "b", "--wait", "0s", "--", "true"])).await;
     assert!(code(&alone) == 77 && !stderr(&alone).contains("--pass-token"), "{alone:?}");
@@ -254,13 +254,12 @@ type Contradiction<'a> = (&'a [&'a str], &'a [(&'a str, &'a str)], &'a str);
 #[tokio::test]
 async fn contradictory_flags_and_variables_are_refused() {
     const TLS_OFF: &str = "--tls off (TICKETING_TLS) and --tls-ca ca.pem (TICKETING_TLS_CA) \
-        contradict each other; use --tls-ca alone for TLS with that authority";
+                           contradict each other; use --tls-ca alone for TLS with that CA";
     const TWO_TOKENS: &str =
         "--token-file (TICKETING_TOKEN_FILE) and TICKETING_TOKEN are both set; remove one of them";
-    const NAME_ALONE: &str = "--tls-server-name (TICKETING_TLS_SERVER_NAME) without TLS: add --tls \
-        system or --tls-ca, or remove the name";
-    const CLUSTER_OF_ONE: &str = "1 addresses and a fingerprint: give 1 address and no \
-        fingerprint for a single server, or 3 or 5 addresses and a fingerprint for a cluster";
+    const NAME_ALONE: &str = "--tls-server-name (TICKETING_TLS_SERVER_NAME) is set, but TLS is \
+                              off; add --tls system or --tls-ca, or remove the name";
+    const CLUSTER_OF_ONE: &str = "found 1 address(es) and a fingerprint";
     let fingerprint = "ab".repeat(32);
     let cases: [Contradiction<'_>; 11] = [
         (&["--tls", "off", "--tls-ca", "ca.pem"], &[], TLS_OFF),
@@ -291,7 +290,7 @@ async fn contradictory_flags_and_variables_are_refused() {
 #[tokio::test]
 async fn empty_variables_are_refused() {
     for (name, expected) in [
-        ("TICKETING_ADDRESSES", "address \"\": it has no valid host"),
+        ("TICKETING_ADDRESSES", "address \"\": not a valid host"),
         ("TICKETING_FINGERPRINT", "fingerprint \"\""),
         ("TICKETING_TLS", "--tls"),
         ("TICKETING_TLS_CA", "--tls-ca"),

@@ -172,7 +172,7 @@ async fn work_that_the_lease_cuts_off_is_no_success() {
         let job = Job::new().await;
         let output = output(job.command(flags, script)).await;
         assert_eq!(code(&output), 124, "{output:?}");
-        assert!(stderr(&output).contains("give a longer --lease"), "{output:?}");
+        assert!(stderr(&output).contains("a longer --lease"), "{output:?}");
         job.assert_step_ended_before_the_release(&output);
     };
     tokio::join!(

@@ -40,7 +40,7 @@ async fn the_bound_ends_the_command() {
     let server = Server::start(grant).await;
     let output = run(&server, "4s", ENDLESS).await;
     assert_eq!((code(&output), stdout(&output)), (124, "term\n"), "{output:?}");
-    assert!(stderr(&output).ends_with("give a longer --hold-max\n"), "{output:?}");
+    assert!(stderr(&output).ends_with("a longer --hold-max\n"), "{output:?}");
     assert_eq!(server.opcodes(), "AGGR");
 }
 
@@ -68,7 +68,7 @@ async fn a_lost_hold_kills_the_command() {
     .await;
     let output = run(&server, "1h", ENDLESS).await;
     assert_eq!((code(&output), stdout(&output)), (128 + 9, ""), "{output:?}");
-    assert!(stderr(&output).starts_with("ticketing: the hold is lost: "), "{output:?}");
+    assert!(stderr(&output).starts_with("ticketing: the lock was lost: "), "{output:?}");
     assert!(!stderr(&output).contains("--grace"), "{output:?}");
 }
 
@@ -82,7 +82,7 @@ async fn an_unconfirmed_hold_ends_the_command_in_time() {
     .await;
     let output = run(&server, "1h", ENDLESS).await;
     assert_eq!((code(&output), stdout(&output)), (124, "term\n"), "{output:?}");
-    assert!(stderr(&output).contains("no server has confirmed it in time"), "{output:?}");
+    assert!(stderr(&output).contains("could not be renewed in time"), "{output:?}");
     // Servers that refuse a removed token do not answer a renewal either.
     assert!(stderr(&output).contains("the client token"), "{output:?}");
 }
@@ -93,7 +93,7 @@ async fn a_hold_that_cannot_work_is_refused_before_anything_is_sent() {
     let cases: [(&[&str], &str); 4] = [
         (&["59s"], "at least as long as --lease 60s"),
         (&["60500ms"], "whole seconds"),
-        (&["30days 1s"], "30days at most"),
+        (&["30days 1s"], "at most 30days"),
         (&["1h", "--grace", "20001ms"], "at most a third of --lease 60s"),
     ];
     for (arguments, text) in cases {
@@ -116,11 +116,11 @@ async fn a_capital_m_is_minutes_and_a_message_repeats_what_was_typed() {
     assert_eq!(server.requests()[0].terms, Some((60, 120)));
     for (flags, text) in [
         ("--hold-max 5weeks", "--hold-max 5weeks: "),
-        ("--hold-max 1m --lease 2m", "--hold-max 1m: it must be at least as long as --lease 2m"),
+        ("--hold-max 1m --lease 2m", "--hold-max 1m: must be at least as long as --lease 2m"),
         ("--hold-max 1h --grace 0.5m", "--grace 0.5m: "),
         ("--hold-min 1h", "--hold-min 1h: "),
         ("--lease 5M", "--lease 5M: "),
-        ("--lease 1m --budget 2min", "--lease 1m: it must be longer than --budget 2min "),
+        ("--lease 1m --budget 2min", "--lease 1m: must be longer than --budget 2min "),
         ("--wait 1h", "--wait 1h: "),
     ] {
         let output = run(flags).await;

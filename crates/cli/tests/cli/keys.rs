@@ -112,7 +112,7 @@ fn minimum_hold_leases(server: &Server) -> Vec<Option<u8>> {
 }
 
 const WAITING: [&str; 9] = ["lock", "k", "--hold-min", "4m", "--wait", "200s", "--", "echo", "ran"];
-const SKIPPED: &str = "ticketing: skipped: the --hold-min of the last run is not over\n";
+const SKIPPED: &str = "ticketing: skipped: the previous run's --hold-min has not expired yet\n";
 
 #[tokio::test]
 async fn a_start_within_the_minimum_of_another_is_skipped_however_long_it_would_wait() {
@@ -220,9 +220,9 @@ async fn a_minimum_hold_that_cannot_work_is_refused_before_anything_is_sent() {
     let cases: [(&[&str], &str); 5] = [
         (&["k", "--hold-min", "0s"], "at least 1s"),
         (&["k", "--hold-min", "1500ms"], "whole seconds"),
-        (&["k", "--hold-min", "251s"], "1s to 250s"),
-        (&[&too_long, "--hold-min", "1s"], "124 at most"),
-        (&["k", "k#min", "--hold-min", "1s"], "--hold-min needs it"),
+        (&["k", "--hold-min", "251s"], "1s and 250s"),
+        (&[&too_long, "--hold-min", "1s"], "is 124"),
+        (&["k", "k#min", "--hold-min", "1s"], "internally by --hold-min"),
     ];
     for (arguments, text) in cases {
         let arguments = [&["lock"], arguments, &["--", "true"]].concat();

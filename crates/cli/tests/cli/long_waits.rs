@@ -58,7 +58,7 @@ async fn a_long_wait_is_skipped_if_another_run_begins_meanwhile() {
     })
     .await;
     let output = run(lock(&server, "k --wait-max 5m --hold-min 1s")).await;
-    let skipped = "ticketing: skipped: the --hold-min of the last run is not over\n";
+    let skipped = "ticketing: skipped: the previous run's --hold-min has not expired yet\n";
     assert_eq!((code(&output), stdout(&output), stderr(&output)), (75, "", skipped));
 }
 
@@ -121,9 +121,9 @@ async fn a_script_is_told_of_an_outage_but_not_of_a_holder() {
 async fn messages_name_the_flag_or_the_keys() {
     let server = Server::start(timed_out).await;
     for (words, expected, ending) in [
-        ("k --wait 256s", 64, "it must be 0s to 255s; to wait longer, give --wait-max"),
-        ("k --wait-max 604801s", 64, "--wait-max 604801s: it must be 7days at most"),
-        ("a\nb", 64, "without space, LF and CR"),
+        ("k --wait 256s", 64, "255s; to wait longer, use --wait-max instead of --wait"),
+        ("k --wait-max 604801s", 64, "--wait-max 604801s: must be at most 7days"),
+        ("a\nb", 64, "no spaces or line breaks"),
         ("k --wait-max 0s", 75, r#"ticketing-server locks shows who holds the key "k""#),
         ("b a\u{1b} b", 75, r#"who holds the keys "a\u{1b}", "b""#),
     ] {

@@ -96,8 +96,8 @@ async fn the_token_is_wrong() {
     let refused = "77: ticketing: the server refused the token, or its cluster has another \
                    fingerprint; check the client's token and fingerprint";
     fails(server.address, &[], &token, refused).await;
-    let short = "64: ticketing: TICKETING_TOKEN: the token has 5 bytes, fewer than 16; use a \
-                 longer one, such as 32 random bytes in hex";
+    let short = "64: ticketing: TICKETING_TOKEN: the token has 5 bytes, but needs at least 16; use \
+                 a longer one, such as 32 random bytes in hex";
     fails(server.address, &[], &[("TICKETING_TOKEN", "short")], short).await;
 }
 
@@ -124,7 +124,7 @@ async fn the_peer_is_not_the_expected_server() {
             silent,
             &[],
             "handshake: the peer closed the connection without sending anything; check that both \
-             sides use TLS or neither, and behind a proxy that the server is running"
+             sides use TLS or neither, and that the server behind any proxy is running"
         ),
         unreachable(
             other,
@@ -135,14 +135,14 @@ async fn the_peer_is_not_the_expected_server() {
         unreachable(
             newer,
             &[],
-            "handshake: server speaks another wire version; use a client and a server of the \
-             same protocol version"
+            "handshake: the server uses a different protocol version; use a client and a server of \
+             the same protocol version"
         ),
         unreachable(
             cluster,
             &[],
-            "handshake: expected a single server, found slot 2 of a cluster; give the addresses \
-             of all nodes of a cluster, with its fingerprint"
+            "handshake: expected a single server, found slot 2 of a cluster; use one address for a \
+             single server, or every node's address and the fingerprint for a cluster"
         ),
         unreachable(
             full,
@@ -182,9 +182,9 @@ async fn the_tls_handshake_fails() {
         unreachable(
             right,
             &with_theirs,
-            "TLS: invalid peer certificate: UnknownIssuer; trust the authority that issued the \
-             server's certificate: no trusted authority has signed it, so put its issuer in the CA \
-             file"
+            "TLS: invalid peer certificate: UnknownIssuer; the server's certificate is not signed \
+             by a trusted CA; add its CA to this client's CA file and restart the client, or add \
+             any missing intermediate certificate on the server"
         ),
         unreachable(
             misnamed,
@@ -196,8 +196,8 @@ async fn the_tls_handshake_fails() {
         unreachable(
             own,
             &with_theirs,
-            "TLS: the server's certificate is refused: the server uses an authority's certificate: \
-             put that in the CA file, or create one with basicConstraints=CA:FALSE"
+            "TLS: the server's certificate was refused: it is a CA certificate; add it to this \
+             client's CA file, or issue a server certificate with basicConstraints=CA:FALSE"
         ),
     );
     let missing = "64: ticketing: TLS CA file /no/such.pem: No such file or directory \

@@ -92,7 +92,7 @@ async fn a_token_with_a_prefix_and_few_connections_can_ping() {
 
     let servers = Servers::start(Setup { prefix: "shop/", ..ONE }).await;
     let refused = output(ping(servers.address)).await;
-    assert!(code(&refused) == 65 && stderr(&refused).contains("give a --key"), "{refused:?}");
+    assert!(code(&refused) == 65 && stderr(&refused).contains("pass a --key"), "{refused:?}");
 }
 
 #[tokio::test]

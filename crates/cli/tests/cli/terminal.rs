@@ -125,7 +125,7 @@ async fn a_stopped_job_does_not_outlive_its_lease() {
     let id = running(&mut shell).await;
     shell.press(CTRL_Z);
     shell.expect("Stopped").await;
-    shell.expect("the lease is ending").await;
+    shell.expect("the lease is about to expire").await;
     until("the release", || server.opcodes() == "AR").await;
     assert!(is_gone(&id));
     shell.press("fg; echo code $?.\n");

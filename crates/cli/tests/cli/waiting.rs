@@ -98,7 +98,7 @@ async fn a_missing_connection_is_reported_with_its_address_in_place_of_the_wait(
 /// The missing file ends each call before it connects.
 #[tokio::test]
 async fn only_a_terminal_is_told_of_the_default_address() {
-    let notice = "TICKETING_URL is not set, so the server is 127.0.0.1:5225";
+    let notice = "TICKETING_URL is not set; using the default server 127.0.0.1:5225";
     for (words, is_told) in [
         ("lock k -- true", true),
         ("ping", true),

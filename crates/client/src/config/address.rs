@@ -18,19 +18,19 @@ impl Address {
         if text.contains("://") || text.contains('@') {
             // Don't quote the text, because it may contain a token.
             return Err(Error::invalid(
-                "an address is a URL, or has an @; write it as host:port, or give the URL to \
+                "an address looks like a URL or contains an @; use host:port, or pass the URL to \
                  Broker::from_url, --url or TICKETING_URL",
             ));
         }
 
         let shown = format!("\"{}\"", excerpt(text));
         let invalid = |why: &str| {
-            Error::invalid(format!("address {shown}: {why}; write it as host:port or [ipv6]:port"))
+            Error::invalid(format!("address {shown}: {why}; expected host:port or [ipv6]:port"))
         };
         if text.contains(';') {
             return Err(Error::invalid(format!(
-                "address {shown} has a semicolon; give each address by itself, or with commas in \
-                 a flag or a variable"
+                "address {shown} contains a semicolon; pass addresses one at a time, or separate \
+                 them with commas in a flag or environment variable"
             )));
         }
 
@@ -39,7 +39,7 @@ impl Address {
             let (host, rest) =
                 rest.split_once(']').ok_or_else(|| invalid("the closing bracket is missing"))?;
             host.parse::<Ipv6Addr>()
-                .map_err(|_| invalid("the brackets contain no IPv6 address"))?;
+                .map_err(|_| invalid("the brackets do not contain an IPv6 address"))?;
             if !rest.is_empty() && !rest.starts_with(':') {
                 return Err(invalid("only a port may follow the brackets"));
             }
@@ -54,7 +54,7 @@ impl Address {
             // address.
             let is_port = port.is_none() && host.bytes().all(|byte| byte.is_ascii_digit());
             if host.is_empty() || is_port || host.contains(['[', ']', ':', '/', ',']) {
-                return Err(invalid("it has no valid host name or IP address"));
+                return Err(invalid("not a valid host name or IP address"));
             }
             if host.contains(' ') || visible(host) != host {
                 return Err(invalid("the host name contains white space or invisible characters"));

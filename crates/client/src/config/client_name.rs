@@ -19,15 +19,17 @@ impl Name {
     /// but don't quote the value, which may be a URL with a token.
     pub(crate) fn parse(source: &str, value: &OsStr) -> Result<Option<Self>, Error> {
         let problem = match value.to_str().map(bare) {
-            None => "it is not valid UTF-8",
-            Some("") => "it is empty",
-            Some(name) if name.contains("://") => "it looks like a URL, and names are logged",
-            Some(name) if name.len() > CLIENT_NAME_SIZE_BYTES_MAX => "it is too long",
+            None => "the name is not valid UTF-8",
+            Some("") => "the name is empty",
+            Some(name) if name.contains("://") => {
+                "the name looks like a URL, which could leak a token into logs"
+            }
+            Some(name) if name.len() > CLIENT_NAME_SIZE_BYTES_MAX => "the name is too long",
             Some(name) => return Ok((!name.eq_ignore_ascii_case("off")).then(|| Self(name.into()))),
         };
         Err(Error::invalid(format!(
-            "{source}: {problem}; give a name of 1 to {CLIENT_NAME_SIZE_BYTES_MAX} bytes, or off \
-             to send none"
+            "{source}: {problem}; use a name of 1 to {CLIENT_NAME_SIZE_BYTES_MAX} bytes, or `off` \
+             to send no name"
         )))
     }
 

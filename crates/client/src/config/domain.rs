@@ -44,7 +44,8 @@ impl FromStr for Fingerprint {
                 false => format!("\"{}\"", ticketing_auth::excerpt(text)),
             };
             Error::invalid(format!(
-                "fingerprint {shown}: it must be 64 hexadecimal digits, as the server prints it"
+                "fingerprint {shown}: must be 64 hexadecimal digits, as printed by the server at \
+                 startup"
             ))
         };
 

@@ -20,7 +20,10 @@ impl Environment<'_> {
     pub(crate) fn settings(&self) -> Result<Settings, Error> {
         let fingerprint = self.text(VARIABLES.fingerprint)?.map(|digits| digits.parse());
         let fingerprint = fingerprint.transpose().map_err(|_| {
-            fault(VARIABLES.fingerprint, "give 64 hexadecimal digits, as the server prints them")
+            fault(
+                VARIABLES.fingerprint,
+                "expected 64 hexadecimal digits, as printed by the server at startup",
+            )
         })?;
         Ok(Settings {
             addresses: self.addresses()?.into_iter().map(Ok).collect(),
@@ -55,7 +58,7 @@ impl Environment<'_> {
                 "off" => Ok(Some(Tls::Off)),
                 "system" => Ok(Some(Tls::SystemRoots)),
                 "insecure" => Ok(Some(Tls::InsecureAcceptAnyCertificate)),
-                _ => Err(fault(VARIABLES.tls, "give off, system or insecure")),
+                _ => Err(fault(VARIABLES.tls, "expected off, system or insecure")),
             },
             (None, path) => Ok(path.map(|path| Tls::CaFile(path.into()))),
         }
@@ -72,9 +75,11 @@ impl Environment<'_> {
         check_size(value.as_ref().map_or(0, |value| value.len()))
             .map_err(|why| fault(name, why))?;
         match value {
-            Some(value) if value.is_empty() => Err(fault(name, "it is empty; set or unset it")),
+            Some(value) if value.is_empty() => {
+                Err(fault(name, "the variable is empty; set a value, or unset it"))
+            }
             Some(value) if !may_be_url && value.to_string_lossy().contains("://") => {
-                Err(fault(name, "it is a URL; set TICKETING_URL instead"))
+                Err(fault(name, "does not accept a URL; set TICKETING_URL instead"))
             }
             value => Ok(value),
         }

@@ -99,8 +99,8 @@ fn checked(key: &[u8]) -> Result<&str, Error> {
 
     let start = String::from_utf8_lossy(&key[..key.len().min(KEY_SIZE_BYTES_MAX)]);
     Err(Error::invalid(format!(
-        "key {start:?} ({} bytes): a key is 1 to 128 bytes of UTF-8 without space, LF and CR\
-         {KEY_FOR_NAME_ADVICE}",
+        "key {start:?} ({} bytes): a key must be 1 to 128 bytes of UTF-8, with no spaces or line \
+         breaks{KEY_FOR_NAME_ADVICE}",
         key.len()
     )))
 }
@@ -109,7 +109,7 @@ fn check_count(count: usize) -> Result<(), Error> {
     if (1..=SET_KEY_COUNT_MAX).contains(&count) {
         Ok(())
     } else {
-        Err(Error::invalid(format!("a key set of {count} or more: give 1 to 16 distinct keys")))
+        Err(Error::invalid(format!("a key set must have 1 to 16 distinct keys; counted {count}")))
     }
 }
 

@@ -29,7 +29,9 @@ const START_SIZE_BYTES_MAX: usize = NAME_SIZE_BYTES_MAX - "#".len() - 2 * SHA256
 /// [`Error::InvalidInput`] if the name is empty.
 pub fn key_for_name(name: &str) -> Result<String, Error> {
     if name.is_empty() {
-        return Err(Error::invalid("the lock's name is empty; give at least one character"));
+        return Err(Error::invalid(
+            "the lock's name is empty; it must have at least one character",
+        ));
     }
     let mut key = String::with_capacity(name.len());
     for character in name.chars() {

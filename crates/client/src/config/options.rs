@@ -123,7 +123,7 @@ impl AcquireOptions {
                 ""
             };
             return Err(Error::invalid(format!(
-                "lease {:?}: it must be {LEASE_SECONDS_MIN} to {LEASE_SECONDS_MAX} whole \
+                "lease {:?}: must be {LEASE_SECONDS_MIN} to {LEASE_SECONDS_MAX} whole \
                  seconds{remedy}",
                 self.lease
             )));
@@ -131,7 +131,7 @@ impl AcquireOptions {
 
         if self.budget >= self.lease {
             return Err(Error::invalid(format!(
-                "work budget {:?}: it must be less than the lease of {:?}",
+                "work budget {:?}: must be less than the lease of {:?}",
                 self.budget, self.lease
             )));
         }
@@ -141,8 +141,8 @@ impl AcquireOptions {
                 || !(self.lease..=HOLD_MAX_LONGEST).contains(&hold_max))
         {
             return Err(Error::invalid(format!(
-                "hold_max {hold_max:?}: it must be whole seconds, from the lease of {:?} to \
-                 30 days",
+                "hold_max {hold_max:?}: must be a whole number of seconds between the lease ({:?}) \
+                 and 30 days",
                 self.lease
             )));
         }
@@ -155,14 +155,15 @@ impl AcquireOptions {
     fn check_wait(&self) -> Result<(u32, WaitKind), Error> {
         if self.wait > Duration::from_secs(WAIT_SECONDS_MAX.into()) {
             return Err(Error::invalid(format!(
-                "wait {:?}: it must be 0 to {WAIT_SECONDS_MAX} s; for a longer wait, use wait_max",
+                "wait {:?}: must be between 0 and {WAIT_SECONDS_MAX} s; for a longer wait, use \
+                 wait_max",
                 self.wait
             )));
         }
         let (wait, kind) =
             self.wait_max.map_or((self.wait, WaitKind::Plain), |wait| (wait, WaitKind::Long));
         if wait > WAIT_MAX_LONGEST {
-            return Err(Error::invalid(format!("wait_max {wait:?}: it must be 0 to 7 days")));
+            return Err(Error::invalid(format!("wait_max {wait:?}: must be at most 7 days")));
         }
         let seconds = wait.as_secs() as u32 + u32::from(wait.subsec_nanos() != 0);
         Ok((seconds, if seconds == 0 { WaitKind::Immediate } else { kind }))

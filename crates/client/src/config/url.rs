@@ -13,17 +13,18 @@ use ticketing_auth::{bare, is_blank};
 
 const PARAMETERS: [&str; 4] = ["fingerprint", "token_file", "ca", "server_name"];
 const CURLY_QUOTES: RangeInclusive<char> = '\u{2018}'..='\u{201f}';
-const NO_SCHEME: &str = "it must begin with ticketing://, or with ticketings:// for TLS";
+const NO_SCHEME: &str = "must begin with ticketing://, or with ticketings:// for TLS";
 const UNESCAPED: &str =
-    "it has a #, a space or a control character; write them as %23, %20 and so on";
-const PATH: &str = "it has a path; remove it, or write a / in the token as %2F";
-const UNKNOWN_PARAMETER: &str = "a parameter is unknown; give fingerprint, token_file, ca or \
-                                 server_name; a token stands before @, with %3F for ?";
-const HOST: &str = "a host is empty or invalid; give a name of letters, digits, ., - and _, or an \
-                    IP address";
-const BRACKETS: &str = "brackets must be around an IPv6 address, and only there, as in [::1]:5225";
-const SEMICOLON: &str = "it has a semicolon among the hosts; separate them with commas";
-const PORT: &str = "a port is not a number from 1 to 65535; correct it, or leave it out for 5225";
+    "contains a #, a space or a control character; escape them as %23, %20 and so on";
+const PATH: &str = "must not contain a path; remove the path, or escape any / in the token as %2F";
+const UNKNOWN_PARAMETER: &str = "unknown parameter; expected fingerprint, token_file, ca or \
+                                 server_name. A token goes before @, with any ? escaped as %3F";
+const HOST: &str = "a host is empty or invalid; expected an IP address, or a host name made of \
+                    letters, digits, dots, hyphens and underscores";
+const BRACKETS: &str =
+    "an IPv6 address must be in brackets, as in [::1]:5225, and other hosts must not be";
+const SEMICOLON: &str = "the host list contains a semicolon; separate hosts with commas";
+const PORT: &str = "a port is not a number from 1 to 65535; correct it, or omit it to use 5225";
 
 /// The parts of a URL, as they are written.
 struct Parts<'a> {
@@ -74,7 +75,7 @@ pub fn url_paths(url: &str) -> (Option<PathBuf>, Option<PathBuf>) {
 pub(crate) fn check_size(size_bytes: usize) -> Result<(), String> {
     if size_bytes > SETTING_SIZE_BYTES_MAX {
         let size = SETTING_SIZE_BYTES_MAX;
-        return Err(format!("it is longer than {size} bytes; check where its value comes from"));
+        return Err(format!("the value is longer than {size} bytes; check how it is being set"));
     }
     Ok(())
 }
@@ -105,15 +106,17 @@ fn settings(url: &str) -> Result<Settings, String> {
     let addresses = parts.hosts.split(',').map(address).collect::<Result<Vec<_>, _>>()?;
     if !matches!(addresses.len(), 1 | 3 | 5) {
         let count = addresses.len();
-        return Err(format!("it has {count} hosts; give 1 for a server, or 3 or 5 for a cluster"));
+        return Err(format!(
+            "found {count} hosts; expected 1 for a single server, or 3 or 5 for a cluster"
+        ));
     }
 
     let [fingerprint, token_file, ca, tls_server_name] = parameters(query)?;
     if !parts.has_tls && (ca.is_some() || tls_server_name.is_some()) {
-        return Err("ca and server_name need TLS; begin it with ticketings://".into());
+        return Err("ca and server_name need TLS; start the URL with ticketings://".into());
     }
     if token.is_some() && token_file.is_some() {
-        return Err("it has both a token and token_file; remove one of them".into());
+        return Err("contains both a token and token_file; remove one of them".into());
     }
     let tls_server_name = tls_server_name.map(|name| bare(&name).to_owned());
     if tls_server_name.as_deref().is_some_and(|name| ServerName::try_from(name).is_err()) {
@@ -124,8 +127,9 @@ fn settings(url: &str) -> Result<Settings, String> {
     let without_ca = if parts.has_tls { Tls::SystemRoots } else { Tls::Off };
     Ok(Settings {
         addresses: addresses.into_iter().map(Ok).collect(),
-        fingerprint: fingerprint
-            .map_err(|_| "fingerprint must be 64 hexadecimal digits, as the server prints it")?,
+        fingerprint: fingerprint.map_err(
+            |_| "fingerprint must be 64 hexadecimal digits, as printed by the server at startup",
+        )?,
         token: token.or(token_file.map(|path| TokenSource::File(path.into()))),
         tls: Some(ca.map_or(without_ca, |path| Tls::CaFile(path.into()))),
         tls_server_name,
@@ -134,11 +138,11 @@ fn settings(url: &str) -> Result<Settings, String> {
 
 fn token(text: &str) -> Result<TokenSource, String> {
     if text.is_empty() {
-        return Err("the token before the @ is empty; give the token, or remove the @".into());
+        return Err("the token before the @ is empty; add the token, or remove the @".into());
     }
     match TokenSource::value(decode("the token", text)?.as_bytes()) {
         TokenSource::Value(Err(fault)) => {
-            Err(format!("{fault}; give the server's client token, 16 to 4096 bytes"))
+            Err(format!("{fault}; use the server's client token (16 to 4096 bytes)"))
         }
         token => Ok(token),
     }
@@ -176,7 +180,7 @@ fn parameters(query: &str) -> Result<[Option<String>; PARAMETERS.len()], String>
         let (name, value) = parameter.split_once('=').unwrap_or((parameter, ""));
         let index = PARAMETERS.iter().position(|known| *known == name).ok_or(UNKNOWN_PARAMETER)?;
         if values[index].is_some() {
-            return Err(format!("{name} is given twice; remove one"));
+            return Err(format!("{name} appears twice; remove one"));
         }
         if value.is_empty() {
             return Err(format!("{name} is empty; give it a value, or remove it"));
@@ -195,11 +199,16 @@ fn decode(name: &str, text: &str) -> Result<String, String> {
         decoded.push(match byte {
             b'%' => match digit().zip(digit()) {
                 Some((high, low)) => (high << 4 | low) as u8,
-                None => return Err(format!("{name} has a % without two digits; write % as %25")),
+                None => {
+                    return Err(format!(
+                        "{name} contains a % that is not followed by two hex digits; escape a \
+                         literal % as %25"
+                    ));
+                }
             },
             byte => byte,
         });
     }
     let decoded = String::from_utf8(decoded).ok().filter(|text| !text.contains('\0'));
-    decoded.ok_or_else(|| format!("{name} must be UTF-8 without a zero; correct its % escapes"))
+    decoded.ok_or_else(|| format!("{name} must be UTF-8 with no NUL bytes; correct its % escapes"))
 }

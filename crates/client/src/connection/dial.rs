@@ -43,7 +43,7 @@ impl Resolver {
             none => none.insert(start(self.look_up, address.clone())?),
         };
         let found = timeout(LOOKUP_TIMEOUT, receiver).await.map_err(|_| {
-            format!("the lookup of the name took over {LOOKUP_TIMEOUT:?}; check the name servers")
+            format!("the DNS lookup took more than {LOOKUP_TIMEOUT:?}; check the name servers")
         })?;
         self.under_way = None;
         let found = found.unwrap_or_else(|error| Err(io::Error::other(error)));
@@ -59,7 +59,7 @@ fn start(
     let (sender, receiver) = oneshot::channel();
     let thread = thread::Builder::new().name("ticketing-lookup".into());
     thread.spawn(move || drop(sender.send(look_up(&address)))).map_err(|error| {
-        format!("no thread for the lookup of the name: {error}; raise the limit of threads")
+        format!("cannot start a thread for the DNS lookup: {error}; raise the thread limit")
     })?;
     Ok(receiver)
 }
@@ -71,7 +71,7 @@ pub(crate) async fn first_to_connect<S, F: Future<Output = io::Result<S>>>(
     connect: impl Fn(SocketAddr) -> F,
 ) -> Result<S, String> {
     let mut addresses = addresses.into_iter().take(ADDRESS_COUNT_MAX);
-    let mut reason = "the name has no address; check the address".to_owned();
+    let mut reason = "the DNS lookup returned no IP address; check the host name".to_owned();
     let mut attempts = Vec::new();
 
     loop {
@@ -156,7 +156,7 @@ mod tests {
         let (result, times) = tried(&[DROPS; 20]).await;
         assert!(result.is_err_and(|reason| reason.contains("no connection within 5s")));
         assert_eq!((times.len(), times[16]), (16 + 1, 15 * 250 + 5000));
-        assert!(tried(&[]).await.0.is_err_and(|reason| reason.contains("no address")));
+        assert!(tried(&[]).await.0.is_err_and(|reason| reason.contains("no IP address")));
     }
 
     #[tokio::test(start_paused = true)]

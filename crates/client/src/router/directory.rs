@@ -84,7 +84,7 @@ impl Directory {
         self.entries[index].slot = Some(slot);
         if let Some(holder) = holder {
             return Err(format!(
-                "handshake: {} and {} are both slot {slot}; give the address of each node once",
+                "handshake: {} and {} are both slot {slot}; list each node's address only once",
                 self.address(holder),
                 self.address(index)
             ));
@@ -166,7 +166,7 @@ impl Entry {
         }
         match (step, self.failure.as_deref()) {
             (Step::Lookup, _) => {
-                Some("no answer yet to the lookup of the name; check the name servers".into())
+                Some("no answer yet to the DNS lookup; check the name servers".into())
             }
             (Step::Hello, None) => {
                 Some(format!("no answer yet; {TRY_TLS} ({SPEAKS_FIRST}). Otherwise, {CONNECTING}"))
@@ -194,7 +194,7 @@ mod tests {
         let mut directory = Directory::new(vec!["a:1".into(); 2]);
         let text = |directory: &Directory| directory.unreachable().to_string();
         directory.waits_for(0, Step::Lookup);
-        assert!(text(&directory).contains("a:1: no answer yet to the lookup"));
+        assert!(text(&directory).contains("a:1: no answer yet to the DNS lookup"));
         directory.failed(0, "refused", false);
         directory.waits_for(0, Step::Lookup);
         assert!(text(&directory).ends_with("reached: a:1: refused"));

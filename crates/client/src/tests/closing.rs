@@ -211,5 +211,5 @@ fn a_broker_that_has_outlived_its_runtime_says_so() {
     let error = runtime().expect("a runtime").block_on(acquire).expect_err("it is closed");
     let message = error.to_string();
     assert!(message.starts_with("the broker is closed; create a new one"), "{message}");
-    assert!(message.contains("the Tokio runtime in which it was created"), "{message}");
+    assert!(message.contains("the Tokio runtime that created it"), "{message}");
 }

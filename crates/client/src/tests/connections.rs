@@ -75,9 +75,9 @@ async fn an_unexpected_hello_ends_the_connection_with_a_reason() {
     let in_cluster = Hello { mode: servers::slot(1), nonce: [1; 16] }.encode();
     for (hello, reason) in [
         (with(0, b'X'), "wrong magic"),
-        (with(9, 4), "another wire version"),
+        (with(9, 4), "different protocol version"),
         (with(10, 2), "unknown mode"),
-        (with(11, 0), "does not fit its mode"),
+        (with(11, 0), "not valid for its mode"),
         (in_cluster, "expected a single server, found slot 1 of a cluster"),
     ] {
         let (broker, mut network) = single();
@@ -157,12 +157,12 @@ async fn invalid_settings_are_refused() {
     let print = Fingerprint::from(FINGERPRINT);
     let many = |count| Broker::builder().addresses(vec!["localhost:1"; count]);
     for (builder, text) in [
-        (Broker::builder(), "0 addresses and no fingerprint"),
-        (one().fingerprint(print), "1 addresses and a fingerprint"),
-        (many(3), "3 addresses and no fingerprint"),
-        (many(2).fingerprint(print), "2 addresses and a fingerprint"),
-        (many(4).fingerprint(print), "4 addresses"),
-        (many(6).fingerprint(print), "6 addresses"),
+        (Broker::builder(), "0 address(es) and no fingerprint"),
+        (one().fingerprint(print), "1 address(es) and a fingerprint"),
+        (many(3), "3 address(es) and no fingerprint"),
+        (many(2).fingerprint(print), "2 address(es) and a fingerprint"),
+        (many(4).fingerprint(print), "4 address"),
+        (many(6).fingerprint(print), "6 address"),
         (one().pending_limit(0), "pending limit 0"),
         (one().pending_limit(16_385), "pending limit 16385"),
         (one().token("fifteen bytes.."), "15 bytes"),
@@ -170,7 +170,7 @@ async fn invalid_settings_are_refused() {
         (Broker::builder().address("example.org:1"), "example.org:1 without a token"),
         (
             Broker::builder().address("127.0.0.1:1").tls_server_name("a.example"),
-            "\"a.example\" without TLS",
+            "\"a.example\" is set, but TLS is off",
         ),
         (one().tls(crate::Tls::CaFile("/no/such/file".into())), "/no/such/file"),
         (one().tls(crate::Tls::InsecureAcceptAnyCertificate).tls_server_name("a b"), "\"a b\""),

@@ -130,7 +130,7 @@ fn both_sides_insist_on_tls_beyond_loopback() {
     // This is no loopback address, but a connection to it would reach the server.
     let site = Site::new(&[]);
     let url = format!("ticketing://{OPERATOR}@0.0.0.0:{}", site.rig.server.address().port());
-    assert_refused(&run(&["locks", "--url", &url], &[]), "needs TLS beyond loopback");
+    assert_refused(&run(&["locks", "--url", &url], &[]), "needs TLS for a non-loopback");
 }
 
 #[test]

@@ -165,7 +165,7 @@ fn a_trusted_certificate_that_is_no_authority_cannot_admit_a_node() {
     fs::write(authority.path("ca.pem"), authority.pem() + &server.pem()).expect("written");
     let settings = authority.settings(&server, HOST);
     let cluster = with_odd_third(&settings.variables(), &authority);
-    let reason = "its issuer may not sign certificates";
+    let reason = "its issuer is not allowed to sign certificates";
     cluster.wait_for_log(0, &["cannot connect to peer", reason]);
     cluster.wait_for_log(1, &["peer refused", reason]);
     cluster.wait_for_log(2, &["other nodes refuse the certificate", reason]);
