@@ -2,6 +2,7 @@
 
 use crate::commands::admin_socket::AdminSocket;
 use crate::commands::remote;
+use crate::commands::status_text::StatusText;
 use crate::config::Settings;
 use serde::de::DeserializeOwned;
 use std::io::{self, BufRead, BufReader, Read};
@@ -41,19 +42,16 @@ impl AdminClient {
         })
     }
 
-    /// Fetches the server's status, as lines of text.
+    /// Fetches the server's status.
     ///
     /// # Errors
     /// If no server answers with a status.
-    pub(crate) fn status(&self) -> Result<String, String> {
+    pub(crate) fn status(&self) -> Result<StatusText, String> {
         // On the admin socket, servers of every version answer an empty request with their status.
         let request = if let Self::Local(_) = self { "" } else { "status\n" };
         let read = |answer: Box<dyn Read>| io::read_to_string(answer.take(STATUS_SIZE_BYTES_MAX));
-        match self.ask(request).and_then(read) {
-            Ok(text) if text.starts_with("mode ") => Ok(text),
-            Ok(_) => Err(self.explain(&io::Error::other(INCOMPLETE))),
-            Err(error) => Err(self.explain(&error)),
-        }
+        let text = self.ask(request).and_then(read).map_err(|error| self.explain(&error))?;
+        StatusText::parse(text).ok_or_else(|| self.explain(&io::Error::other(INCOMPLETE)))
     }
 
     /// Sends a request and passes each JSON line of the answer to `take`.
@@ -105,7 +103,7 @@ impl AdminClient {
                 "" => {}
                 line if line.starts_with('{') => take(line)
                     .map_err(|error| format!("{error}; use the program of the server's version"))?,
-                line if line.starts_with("mode ") => {
+                line if StatusText::begins(line) => {
                     return Err("the server is too busy, or of an earlier version; try again, or \
                                 restart it with this version"
                         .into());

@@ -10,10 +10,15 @@ const COLUMNS: [&str; 11] = [
     "ADDRESS", "SLOT", "ROLE", "READY", "HEALTHY", "TERM", "APPLIED", "LOCKS", "WAITERS",
     "SESSIONS", "VERSION",
 ];
-/// Prefixes of the status lines that need an operator's attention. Such lines are printed below the
-/// table.
-const NOTABLE: [&str; 7] =
-    ["waiting_for ", "fault ", "warning ", "differs ", "missing ", "draining true", "most_keys"];
+
+/// Whether a status line needs an operator's attention. Such lines are printed below the table.
+fn is_notable(name: &str, value: &str) -> bool {
+    match name {
+        "waiting_for" | "fault" | "warning" | "differs" | "missing" => true,
+        "draining" => value == "true",
+        _ => name.starts_with("most_keys"),
+    }
+}
 
 pub(crate) struct ClusterStatus(pub(crate) Vec<NodeAnswer>);
 
@@ -36,10 +41,14 @@ impl ClusterStatus {
 
         let mut remarks = String::new();
         for NodeAnswer { address, status, .. } in &self.0 {
-            let is_notable = |line: &&str| NOTABLE.iter().any(|start| line.starts_with(start));
-            let remark = |line| format!("{address}: {line}\n");
             match status {
-                Ok(text) => remarks.extend(text.lines().filter(is_notable).map(remark)),
+                Ok(status) => {
+                    for (name, value) in status.fields() {
+                        if is_notable(name, value) {
+                            remarks += &format!("{address}: {name} {value}\n");
+                        }
+                    }
+                }
                 Err(reason) => remarks += &format!("{reason}\n"),
             }
         }
@@ -49,8 +58,7 @@ impl ClusterStatus {
 
     pub(crate) fn json(&self) -> Value {
         let nodes = self.0.iter().map(|NodeAnswer { address, status, .. }| {
-            let mut node =
-                status.as_deref().map_or_else(|why| json!({ "error": why }), status_json);
+            let mut node = status.as_ref().map_or_else(|why| json!({ "error": why }), status_json);
             node["address"] = address.as_str().into();
             node
         });

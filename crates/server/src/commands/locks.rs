@@ -117,10 +117,10 @@ pub(crate) fn oldest_holders(server: &AdminClient) -> Result<String, String> {
 /// client names.
 fn warn_of_gaps(server: &AdminClient, shows_names: bool) {
     let status = server.status().unwrap_or_default();
-    if let Some(reason) = status.lines().find(|line| line.starts_with("waiting_for ")) {
+    if let Some(reason) = status.value("waiting_for") {
         let warning = "this list may be out of date or incomplete, because the server is not ready";
-        let _ = writeln!(stderr(), "ticketing-server: {warning}: {reason}");
-    } else if shows_names && status.contains("\nrole follower\n") {
+        let _ = writeln!(stderr(), "ticketing-server: {warning}: waiting_for {reason}");
+    } else if shows_names && status.value("role") == Some("follower") {
         let warning = "this node is a follower, so names may be missing; only the leader has all";
         let _ = writeln!(stderr(), "ticketing-server: {warning}");
     }

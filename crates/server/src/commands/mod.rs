@@ -19,6 +19,7 @@ pub(crate) mod release;
 mod remote;
 pub(crate) mod status;
 mod status_json;
+mod status_text;
 pub(crate) mod step_down;
 mod table;
 mod target;

@@ -2,6 +2,7 @@
 
 use crate::commands::admin_client::AdminClient;
 use crate::commands::output::print_warnings;
+use crate::commands::status_text::StatusText;
 use std::collections::BTreeMap;
 use std::sync::mpsc;
 use std::thread;
@@ -20,18 +21,17 @@ pub(crate) struct NodeAnswer {
     position: usize,
     pub(crate) address: String,
     /// The node's status text, or an error message that starts with the node's address.
-    pub(crate) status: Result<String, String>,
+    pub(crate) status: Result<StatusText, String>,
 }
 
 impl NodeAnswer {
     /// The value of the first `name value` status line with this name.
     pub(crate) fn value(&self, name: &str) -> Option<&str> {
-        let mut lines = self.status.as_ref().ok()?.lines();
-        lines.find_map(|line| line.strip_prefix(name)?.strip_prefix(' '))
+        self.status.as_ref().ok()?.value(name)
     }
 
     pub(crate) fn is(&self, name: &str) -> bool {
-        self.value(name) == Some("true")
+        self.status.as_ref().is_ok_and(|status| status.is(name))
     }
 
     pub(crate) fn is_serving(&self) -> bool {

@@ -67,10 +67,13 @@ impl Arguments {
         let wants_health = self.wait_healthy.is_some();
         match target {
             Target::One(server) => {
-                let lines = server.status()?;
-                let wanted = if wants_health { "\nhealthy true\n" } else { "\nready true\n" };
-                let is_reached = lines.contains(wanted);
-                let text = if self.json { format!("{}\n", status_json(&lines)) } else { lines };
+                let status = server.status()?;
+                let is_reached = status.is(if wants_health { "healthy" } else { "ready" });
+                let text = if self.json {
+                    format!("{}\n", status_json(&status))
+                } else {
+                    status.into_text()
+                };
                 Ok((text, is_reached))
             }
             Target::Cluster(nodes) => {

@@ -1,14 +1,15 @@
 //! Converts a server's status text to JSON. The command does this itself, so that it works with
 //! servers of any version.
 
+use crate::commands::status_text::StatusText;
 use serde_json::{Map, Value, json};
 
 /// Status fields that are always strings, even if their values look like numbers.
 const TEXTS: [&str; 4] = ["checksum", "most_keys_application", "most_keys_name", "version"];
 
 /// Converts the status to an object with a field for each line. Lines that can occur repeatedly,
-/// such as `fault`, are collected in one field.
-pub(crate) fn status_json(text: &str) -> Value {
+/// such as `fault`, are collected in one field. If any other line is repeated, the first one wins.
+pub(crate) fn status_json(status: &StatusText) -> Value {
     let mut fields = Map::new();
     let mut files = Map::new();
     let mut faults = Vec::new();
@@ -18,7 +19,7 @@ pub(crate) fn status_json(text: &str) -> Value {
     let mut warnings = Vec::new();
     let mut differences = Vec::new();
 
-    for (name, rest) in text.lines().filter_map(|line| line.split_once(' ')) {
+    for (name, rest) in status.fields() {
         match name {
             "fault" => faults.push(rest),
             "differs" => differences.push(pairs(rest)),
@@ -26,6 +27,7 @@ pub(crate) fn status_json(text: &str) -> Value {
             "application" => applications.push(pairs(rest)),
             "token" => tokens.push(pairs(rest)),
             "warning" => warnings.push(rest),
+            _ if fields.contains_key(name) || files.contains_key(name) => {}
             "leader_slot" if rest == "none" => drop(fields.insert(name.into(), Value::Null)),
             _ if name.starts_with("TICKETING_") => drop(files.insert(name.into(), pairs(rest))),
             _ if TEXTS.contains(&name) => drop(fields.insert(name.into(), rest.into())),
@@ -65,6 +67,17 @@ fn typed(text: &str) -> Value {
 mod tests {
     use super::*;
 
+    fn convert(text: &str) -> Value {
+        status_json(&StatusText::parse(text.into()).expect("a status"))
+    }
+
+    #[test]
+    fn the_first_line_of_a_single_valued_field_wins() {
+        let first = "mode single\nready false\nTICKETING_TOKEN_FILE tokens=1\n";
+        let repeated = format!("{first}ready true\nTICKETING_TOKEN_FILE tokens=2\n");
+        assert_eq!(convert(&repeated), convert(first));
+    }
+
     #[test]
     fn values_have_types_and_repeated_lines_are_lists() {
         let text = "mode cluster\nready false\nterm 7\nleader_slot none\n\
@@ -90,11 +103,11 @@ mod tests {
                     {"ended": "2020-01-01", "days_left": -3, "names": ["a.example", "::1"]},
             },
         });
-        assert_eq!(status_json(text), expected);
+        assert_eq!(convert(text), expected);
         let bare = json!({
             "mode": "single", "differences": [], "faults": [], "files": {}, "members": [],
             "applications": [], "tokens": [], "warnings": [],
         });
-        assert_eq!(status_json("mode single\n"), bare);
+        assert_eq!(convert("mode single\n"), bare);
     }
 }
