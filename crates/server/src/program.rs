@@ -49,14 +49,14 @@ struct Arguments {
 
 #[derive(Subcommand)]
 enum Command {
-    /// Make or renew the TLS certificates of a server or of the nodes of a cluster.
+    /// Create or renew TLS certificates for a server or a cluster's nodes.
     ///
-    /// Each server gets a directory with cert.pem, key.pem and its authority's ca.pem. The same
+    /// Each server gets a directory with cert.pem, key.pem and the CA certificate, ca.pem. The same
     /// certificate works for connections from clients and between nodes.
     Certificates(certificates::Arguments),
     /// Check whether a server would start with these settings, and print all problems.
     ///
-    /// Give it the same variables and flags as the server: `ticketing-server --help` lists them. It
+    /// Use the same variables and flags as the server: `ticketing-server --help` lists them. It
     /// changes nothing, so you can run it while the server is running.
     Check(check::Arguments),
     /// Create or show the identity of a cluster.
@@ -78,10 +78,10 @@ enum Command {
     /// also ends it. In a cluster it survives a rolling restart, but may end if most nodes restart
     /// at once.
     Drain(drain::Arguments),
-    /// Show who holds which keys on a running server, and who waits.
+    /// Show who holds which keys on a running server, and who is waiting.
     Locks(locks::Arguments),
-    /// Free a key that its holder does not release. Stop the holder first, because it will not be
-    /// told that it has lost the lock.
+    /// Force the release of a key. Stop the holder first, because it will not be told that it has
+    /// lost the lock.
     Release(release::Arguments),
     /// Show the state of a running server; the exit code is 0 if it is ready for clients.
     Status(status::Arguments),
@@ -159,7 +159,7 @@ fn run(
     save_memory();
 
     let log = Log::start(Style::of_stderr(settings.log_format)).map_err(|error| {
-        format!("cannot start the log: {error}; raise the limits of processes and open files")
+        format!("cannot start logging: {error}; raise the process and open file limits")
     })?;
     let filtered = tracing_subscriber::registry().with(settings.log.targets());
     let lines = fmt::layer().with_writer(log.clone());
@@ -196,7 +196,7 @@ fn start(
     let runtime = runtime(threads).map_err(|error| {
         format!(
             "cannot start {threads} I/O threads: {error}; lower TICKETING_THREADS, or raise the \
-             limits of processes and open files"
+             process and open file limits"
         )
     })?;
     let code = runtime.block_on(servers);
@@ -214,7 +214,7 @@ fn log_limits(settings: &Settings, threads: usize) {
         keys = settings.max_keys,
         waiters_per_key = settings.max_waiters_per_key,
         in_flight = settings.max_in_flight,
-        "ticketing-server starts with these limits"
+        "ticketing-server is starting with these limits"
     );
 }
 
@@ -222,12 +222,13 @@ async fn serve(settings: &Settings) -> Result<ExitCode, Box<dyn std::error::Erro
     // This isn't a warning, because listening on loopback is correct for a sidecar.
     if settings.has_default_address() && container::is_inside() {
         info!(
-            "the server listens on this container's loopback, which a published port does not \
-             reach; for clients outside, set TICKETING_LISTEN=0.0.0.0:5225 and a client token"
+            "the server is listening on this container's loopback address, which cannot be reached \
+             through a published port; to accept outside clients, set \
+             TICKETING_LISTEN=0.0.0.0:5225 and a client token"
         );
     }
 
-    let fault = |error| format!("cannot handle signals: {error}; raise the limit of open files");
+    let fault = |error| format!("cannot handle signals: {error}; raise the open file limit");
     let signals = Signals::listen().map_err(fault)?;
     let mut stop = signals.listen_for_stops().map_err(fault)?;
     let early_stop = signals.listen_for_stops().map_err(fault)?;
@@ -262,7 +263,7 @@ async fn serve(settings: &Settings) -> Result<ExitCode, Box<dyn std::error::Erro
 fn stop_on_panic(log: Log) {
     std::panic::set_hook(Box::new(move |panic| {
         let thread = thread::current();
-        let name = thread.name().unwrap_or("without a name");
+        let name = thread.name().unwrap_or("(unnamed)");
         let backtrace = Backtrace::capture();
         let trace = match backtrace.status() {
             BacktraceStatus::Captured => backtrace.to_string(),

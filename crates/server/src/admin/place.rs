@@ -57,7 +57,7 @@ pub(crate) fn check(path: &Path) -> io::Result<()> {
     if directory.is_dir() && is_private(&directory) {
         return Ok(());
     }
-    let reason = "the directory is not this user's, or others can open it";
+    let reason = "the directory belongs to another user, or other users can access it";
     Err(io::Error::new(ErrorKind::PermissionDenied, reason))
 }
 

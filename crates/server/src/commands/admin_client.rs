@@ -12,7 +12,8 @@ use ticketing_client::operator::Endpoint;
 /// Limit on the size of a status reply. It is generous, because the status has lines for each
 /// application and token.
 const STATUS_SIZE_BYTES_MAX: u64 = 16 << 20;
-const INCOMPLETE: &str = "the server has ended before its answer was complete; try again";
+const INCOMPLETE: &str =
+    "the server closed the connection before its reply was complete; try again";
 /// Added to an error if a change was requested but not answered. A stalled server will still find
 /// the request in its socket when it resumes.
 const UNCONFIRMED: &str = ". The command may still take effect; check `ticketing-server status` \
@@ -84,7 +85,10 @@ impl AdminClient {
             answer = Some(serde_json::from_str(line)?);
             Ok(())
         })?;
-        answer.ok_or_else(|| "the answer is empty; use the program of the server's version".into())
+        answer.ok_or_else(|| {
+            "the server's reply is empty; use the same ticketing-server version as the server"
+                .into()
+        })
     }
 
     /// Sends a request and reads its answer. If the request was sent but no complete answer
@@ -101,12 +105,18 @@ impl AdminClient {
             match line.as_str() {
                 "end" => return Ok(()),
                 "" => {}
-                line if line.starts_with('{') => take(line)
-                    .map_err(|error| format!("{error}; use the program of the server's version"))?,
+                line if line.starts_with('{') => take(line).map_err(|error| {
+                    format!(
+                        "cannot parse the server's reply: {error}; use the same ticketing-server \
+                         version as the server"
+                    )
+                })?,
                 line if StatusText::begins(line) => {
-                    return Err("the server is too busy, or of an earlier version; try again, or \
-                                restart it with this version"
-                        .into());
+                    return Err(
+                        "the server is too busy, or is running an earlier version; try again, or \
+                         restart it with this version"
+                            .into(),
+                    );
                 }
                 refusal => return Err(visible(refusal)),
             }

@@ -24,12 +24,12 @@ pub(crate) struct Arguments {
     /// used as it is.
     #[arg(long, value_name = "HOSTS", required = true, value_parser = hosts_of_servers)]
     hosts: Vec<Servers>,
-    /// Directory for the files. It must not exist.
+    /// Output directory. It must not exist yet.
     #[arg(long, value_name = "PATH", default_value = "ticketing-certificates")]
     out: PathBuf,
     /// Directory of an existing certificate authority (CA), for renewing certificates. The CA must
-    /// have been made by this command or by `cluster new --tls`. Without this flag, a new CA is
-    /// made.
+    /// have been created by this command or by `cluster new --tls`. Without this flag, a new CA is
+    /// created.
     #[arg(long, value_name = "PATH")]
     authority: Option<PathBuf>,
 }
@@ -46,7 +46,7 @@ type Servers = Vec<Hosts>;
 /// If there is no host, or if a host isn't valid in a certificate.
 pub(crate) fn hosts_of_server(text: &str) -> Result<Hosts, String> {
     let hosts = Some(Host::all_of(text)?).filter(|hosts| !hosts.is_empty());
-    hosts.ok_or_else(|| "a server has no host; write a host name or an IP address".into())
+    hosts.ok_or_else(|| "one of the entries is empty; expected a host name or an IP address".into())
 }
 
 fn hosts_of_servers(list: &str) -> Result<Servers, String> {
@@ -75,7 +75,8 @@ pub(crate) fn run(arguments: &Arguments) -> Result<ExitCode, Box<dyn std::error:
     if ca_directory.is_none() {
         let path = |name| visible_path(&out.join(name));
         text += &format!(
-            "Give clients {}. Keep {} to yourself: it renews the certificates.\n",
+            "Copy {} to your clients. Keep {} private: you will need it to renew the \
+             certificates.\n",
             path(CA_FILE),
             path(CA_KEY_FILE)
         );
@@ -106,7 +107,7 @@ pub(crate) fn issue(
         // Catch a secret that was passed as the path by mistake. Once a file name is appended,
         // `visible_path` can no longer recognise a token and hide it from error messages.
         Some(path) if is_misplaced_secret(path) => {
-            return Err(format!("--authority: {}; name the CA's directory", visible_path(path)));
+            return Err(format!("--authority: {}; pass the CA's directory", visible_path(path)));
         }
         Some(path) => CertificateAuthority::open(&path.join(CA_FILE), &path.join(CA_KEY_FILE), now)
             .map_err(|reason| format!("--authority: {reason}"))?,

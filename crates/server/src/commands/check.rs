@@ -8,8 +8,8 @@ use std::process::ExitCode;
 
 #[derive(clap::Args)]
 pub(crate) struct Arguments {
-    /// The service's EnvironmentFile. The check fails if this file has a setting that systemd has
-    /// not passed on. No setting is taken from the file.
+    /// Path of the systemd service's EnvironmentFile. The check fails if a setting in this file is
+    /// missing from the environment. The file is only compared, not loaded.
     #[arg(long, value_name = "FILE")]
     expect_env: Option<PathBuf>,
 }

@@ -15,12 +15,13 @@ const POLL: Duration = Duration::from_millis(50);
 /// Minimum time between two printed progress reports.
 const REPORT_PAUSE: Duration = Duration::from_secs(2);
 
-const BEGUN: &str = "draining: nothing new is granted. The drain goes on if you interrupt this \
-                     command; `ticketing-server drain --cancel` ends it\n";
-const DONE: &str = "drained: no lock is held. This lasts until the server restarts, or most nodes \
-                    of its cluster restart at once; so disable their services when you stop them\n";
-const ENDED: &str = "the drain was cancelled, or the server has restarted, so locks are granted \
-                     again; run this command again to drain";
+const BEGUN: &str = "draining: no new locks will be granted. The drain continues if you interrupt \
+                     this command; to end it, run `ticketing-server drain --cancel`\n";
+const DONE: &str = "drained: no lock is held. The drain ends if a single server restarts, or if \
+                    most nodes of a cluster restart together, so disable their services when you \
+                    stop them\n";
+const ENDED: &str = "the drain was cancelled, or the server has restarted, so locks are being \
+                     granted again; run this command again to drain";
 
 #[derive(clap::Args)]
 pub(crate) struct Arguments {

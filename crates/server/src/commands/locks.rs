@@ -28,23 +28,23 @@ const CLEAR: &str = "\x1b[H\x1b[2J";
 
 #[derive(clap::Args, Default)]
 pub(crate) struct Arguments {
-    /// Key whose holder and waiters to show. If it is not in use, the keys that begin with it are
-    /// listed.
+    /// Show this key's holder and waiters. If the key is not in use, list the keys that begin with
+    /// it.
     #[arg(value_parser = parse_key)]
     key: Option<String>,
     /// List all keys that begin with KEY, even if KEY itself is in use.
     #[arg(long, requires = "key")]
     prefix: bool,
-    /// Order of the list.
+    /// Sort order.
     #[arg(long, value_enum, default_value_t = Order::Key)]
     sort: Order,
     /// Show only the first COUNT keys or, for a single key, the first COUNT waiters.
     #[arg(long, value_name = "COUNT")]
     limit: Option<usize>,
-    /// Show a new list every second, with up to 20 keys or waiters unless --limit says otherwise.
+    /// Refresh the list every second. Shows up to 20 keys or waiters, unless you pass --limit.
     #[arg(long, conflicts_with = "json")]
     watch: bool,
-    /// Also show the name that each client has given itself, by default host/pid/program.
+    /// Also show each client's name, which defaults to host/pid/program.
     #[arg(long)]
     wide: bool,
     /// Print a line of JSON for each key. For a single key, also print a line for each waiter.
@@ -61,7 +61,7 @@ enum Order {
     Key,
     /// The longest queue first.
     Waiters,
-    /// The key that has been held longest first.
+    /// The longest-held key first.
     Age,
 }
 
@@ -77,7 +77,7 @@ enum Locks {
 pub(crate) fn parse_key(text: &str) -> Result<String, &'static str> {
     match check_key(text.as_bytes()) {
         Ok(()) => Ok(text.to_owned()),
-        Err(_) => Err("a key has 1 to 128 bytes, and neither spaces nor line breaks"),
+        Err(_) => Err("a key must be 1 to 128 bytes of UTF-8, with no spaces or line breaks"),
     }
 }
 
@@ -121,7 +121,8 @@ fn warn_of_gaps(server: &AdminClient, shows_names: bool) {
         let warning = "this list may be out of date or incomplete, because the server is not ready";
         let _ = writeln!(stderr(), "ticketing-server: {warning}: waiting_for {reason}");
     } else if shows_names && status.value("role") == Some("follower") {
-        let warning = "this node is a follower, so names may be missing; only the leader has all";
+        let warning = "this node is a follower, so client names may be missing; ask the leader to \
+                       see them all";
         let _ = writeln!(stderr(), "ticketing-server: {warning}");
     }
 }
@@ -197,7 +198,7 @@ impl Locks {
     fn table(&self, is_wide: bool) -> String {
         let one = |key| key_table(std::slice::from_ref(key), is_wide);
         match self {
-            Self::Keys(keys) if keys.is_empty() => "no such key is held or waited for\n".into(),
+            Self::Keys(keys) if keys.is_empty() => "no matching key is held or waited for\n".into(),
             Self::Keys(keys) => key_table(keys, is_wide),
             Self::Queue(key, waiters) if waiters.is_empty() => one(key),
             Self::Queue(key, waiters) => {

@@ -66,7 +66,7 @@ impl Nodes {
         let best = best.expect("one has answered");
         if !best.is_serving() {
             print_warnings(&failures(&answers));
-            print_warnings(&[format!("found no leader that is ready, so asking {}", best.address)]);
+            print_warnings(&[format!("no leader is ready, so asking {} instead", best.address)]);
         }
         Ok(AdminClient::Remote(self.0[best.position].clone()))
     }
@@ -80,7 +80,7 @@ impl Nodes {
             let sender = sender.clone();
             let ask = move || keep_asking(position, endpoint, &sender);
             thread::Builder::new().spawn(ask).map_err(|error| {
-                format!("cannot start a thread: {error}; raise the limit of processes")
+                format!("cannot start a thread: {error}; raise the process limit")
             })?;
         }
         drop(sender);
@@ -96,7 +96,10 @@ impl Nodes {
         let answers: Vec<_> = newest.into_values().collect();
         match answers.iter().any(|answer| answer.status.is_ok()) {
             true => Ok(answers),
-            false => Err(format!("no node could be asked:\n{}", failures(&answers).join("\n"))),
+            false => Err(format!(
+                "cannot get the status of any node:\n{}",
+                failures(&answers).join("\n")
+            )),
         }
     }
 }

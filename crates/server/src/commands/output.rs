@@ -33,12 +33,15 @@ pub(crate) fn print_list(text: &str) -> Result<(), String> {
 pub(crate) fn print_in_background(text: String) -> Result<(), String> {
     match thread::Builder::new().name("start line".into()).spawn(move || write(&text)) {
         Ok(_) => Ok(()),
-        Err(error) => Err(format!("cannot start a thread: {error}; raise the limit of processes")),
+        Err(error) => Err(format!("cannot start a thread: {error}; raise the process limit")),
     }
 }
 
 fn explain(error: &io::Error) -> String {
-    format!("cannot write to standard output: {error}; check where it goes, then try again")
+    format!(
+        "cannot write to standard output: {error}; check the file or pipe that it is redirected \
+         to, then try again"
+    )
 }
 
 fn write(text: &str) -> io::Result<()> {

@@ -6,7 +6,7 @@ use ring::rand::{SecureRandom, SystemRandom};
 pub(crate) fn random<const SIZE: usize>() -> Result<[u8; SIZE], String> {
     let mut bytes = [0; SIZE];
     SystemRandom::new().fill(&mut bytes).map_err(
-        |_| "the operating system provides no random bytes; check that getrandom(2) is allowed",
+        |_| "cannot get random bytes from the operating system; check that getrandom(2) is allowed",
     )?;
     Ok(bytes)
 }

@@ -12,8 +12,8 @@ pub(crate) struct Arguments {
     /// The key to free. If it was granted in a set, the whole set is freed.
     #[arg(value_parser = parse_key)]
     key: String,
-    /// The fencing token that `ticketing-server locks` shows for the key. If the key has another
-    /// holder by now, nothing changes.
+    /// The fencing token that `ticketing-server locks` shows for the key. If the key now has a
+    /// different holder, nothing changes.
     #[arg(long, value_name = "FENCING_TOKEN")]
     token: NonZeroU64,
     #[command(flatten)]

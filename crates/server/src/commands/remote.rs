@@ -43,8 +43,8 @@ async fn step<T>(work: impl Future<Output = io::Result<T>>) -> io::Result<T> {
     let result = timeout(STEP_TIME_MAX, work).await.unwrap_or_else(|late| Err(late.into()));
     result.map_err(|error| {
         io::Error::other(format!(
-            "no complete answer: {}; try again, because the server may be stopping, or busy with \
-             other operators",
+            "did not receive a complete reply: {}; the server may be stopping or busy with other \
+             admin commands, so try again",
             error.kind()
         ))
     })

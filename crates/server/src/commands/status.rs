@@ -17,22 +17,22 @@ const POLL: Duration = Duration::from_millis(50);
 
 #[derive(clap::Args)]
 pub(crate) struct Arguments {
-    /// Wait until the server is ready, for up to this many seconds or a time such as 5m (60 s if
-    /// none is given).
+    /// Wait until the server is ready, for up to this many seconds or a duration such as 5m (60 s
+    /// if you omit the value).
     #[arg(
         long, value_name = "SECONDS", num_args = 0..=1, default_missing_value = "60",
         value_parser = seconds(0, u32::MAX)
     )]
     wait_ready: Option<u32>,
-    /// Like --wait-ready, but also wait until the server has no fault and all nodes of its cluster
-    /// vote. In a rolling restart, ask the node that you restarted: once it is healthy, you can
-    /// stop the next one.
+    /// Like --wait-ready, but also wait until the server has no faults and all nodes of its cluster
+    /// are voting members. In a rolling restart, run this on the node that you restarted: once it
+    /// is healthy, you can stop the next one.
     #[arg(
         long, value_name = "SECONDS", num_args = 0..=1, default_missing_value = "60",
         value_parser = seconds(0, u32::MAX), conflicts_with = "wait_ready"
     )]
     wait_healthy: Option<u32>,
-    /// Print one JSON object instead of lines.
+    /// Print one JSON object instead of text.
     #[arg(long)]
     json: bool,
     #[command(flatten)]

@@ -10,8 +10,8 @@ pub(crate) fn run(settings: &Settings) -> Result<ExitCode, Box<dyn std::error::E
     let LeaderLine { leader_slot, has_led } =
         AdminClient::local(settings)?.outcome("step-down\n")?;
     print(&match has_led {
-        true => format!("slot {leader_slot} leads now\n"),
-        false => format!("slot {leader_slot} leads already\n"),
+        true => format!("slot {leader_slot} is now the leader\n"),
+        false => format!("slot {leader_slot} is already the leader\n"),
     })?;
     Ok(ExitCode::SUCCESS)
 }

@@ -12,9 +12,9 @@ use ticketing_client::operator::Endpoint;
 
 #[derive(clap::Args, Default)]
 pub(crate) struct UrlFlag {
-    /// Ask the server or cluster of this URL over its client port, from any machine. Give an
-    /// operator's token in --operator-token-file or in the URL. The clients' variables are not
-    /// read, so add ?ca=PATH to the URL if you have your own certificate authority.
+    /// Connect to the server or cluster at this URL over its client port, from any machine. Pass an
+    /// operator token in --operator-token-file or in the URL. Client environment variables are
+    /// ignored, so add ?ca=PATH to the URL if you use your own CA.
     #[arg(long, value_name = "URL")]
     url: Option<String>,
 }

@@ -38,24 +38,29 @@ pub enum ClusterError {
     #[error("{0}: not set, but other cluster settings are; {fix}", fix = missing_remedy(.0))]
     Missing(&'static str),
     /// The slot's peer address has no port to listen on.
-    #[error("TICKETING_PEER_LISTEN: not set, and this slot's peer address has no port; set it")]
+    #[error(
+        "TICKETING_PEER_LISTEN: not set, and this slot's peer address has no port; set it to \
+         IP:PORT"
+    )]
     PeerListen,
     /// This setting has port 0, but the other nodes and clients need to know the port.
     #[error(
-        "{0}: {1}: a cluster node needs a fixed port; give the port to which this slot's address \
-         in TICKETING_CLUSTER_SLOTS leads"
+        "{0}: {1}: a cluster node needs a fixed port; use the port from this node's address in \
+         TICKETING_CLUSTER_SLOTS, or the port that it is forwarded to"
     )]
     PortZero(&'static str, SocketAddr),
     /// An invalid address.
     #[error(
-        "TICKETING_CLUSTER_SLOTS: {}: not an address; write HOST:PORT, or HOST:PORT/HOST:PORT \
-         with the peer address second, with commas between slots and brackets around IPv6",
+        "TICKETING_CLUSTER_SLOTS: {}: not an address; expected HOST:PORT, or HOST:PORT/HOST:PORT \
+         with the peer address second. Separate slots with commas, and put IPv6 addresses in \
+         brackets",
         if .0.is_empty() { "an empty slot".into() } else { excerpt(.0) }
     )]
     Slot(String),
     /// This node's slot number is out of range.
     #[error(
-        "TICKETING_SLOT: {slot}: TICKETING_CLUSTER_SLOTS lists {slot_count} slots, counted from 0"
+        "TICKETING_SLOT: {slot} is out of range; TICKETING_CLUSTER_SLOTS lists {slot_count} slots, \
+         numbered from 0"
     )]
     SlotNumber {
         /// The configured slot.
@@ -65,8 +70,8 @@ pub enum ClusterError {
     },
     /// The number of slots is neither 3 nor 5.
     #[error(
-        "TICKETING_CLUSTER_SLOTS: lists {0} slots; a cluster has 3 or 5, so that a majority \
-         survives the loss of 1 or 2"
+        "TICKETING_CLUSTER_SLOTS: lists {0} slots; a cluster must have 3 or 5, so that a majority \
+         survives the loss of 1 or 2 nodes"
     )]
     SlotCount(usize),
     /// An address occurs twice among the slots' client and peer addresses.
@@ -83,8 +88,13 @@ pub enum ClusterError {
 
 fn missing_remedy(name: &str) -> &'static str {
     match name {
-        "TICKETING_SLOT" => "set this node's position in TICKETING_CLUSTER_SLOTS, counted from 0",
-        _ => "copy it from another node, or for a new cluster from `ticketing-server cluster new`",
+        "TICKETING_SLOT" => {
+            "set it to this node's position in TICKETING_CLUSTER_SLOTS, numbered from 0"
+        }
+        _ => {
+            "copy it from another node, or run `ticketing-server cluster new` if this is a new \
+             cluster"
+        }
     }
 }
 
@@ -132,7 +142,12 @@ impl Settings {
     /// address: a node never resolves client addresses or its own peer address.
     pub(crate) fn slot_warnings(&self) -> impl Iterator<Item = String> {
         let faults = self.cluster_slots.iter().filter_map(|slot| Host::all_of(slot).err());
-        faults.map(|fault| format!("TICKETING_CLUSTER_SLOTS: {fault}; the identity stays the same"))
+        faults.map(|fault| {
+            format!(
+                "TICKETING_CLUSTER_SLOTS: {fault}. Correcting an address does not change the \
+                 cluster's identity"
+            )
+        })
     }
 
     /// The cluster configuration. `None` for a single server.
@@ -312,7 +327,7 @@ mod tests {
             let error = refused.expect_err("port 0");
             assert_eq!(error, ClusterError::PortZero(name, address.parse().expect("an address")));
             let message = error.to_string();
-            assert!(message.starts_with(name) && message.contains("give the port"), "{message}");
+            assert!(message.starts_with(name) && message.contains("use the port"), "{message}");
         }
     }
 

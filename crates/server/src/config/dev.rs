@@ -54,7 +54,7 @@ pub(crate) fn ignored_by_dev(
             long == "long-holds" && parse_switch(&value.to_string_lossy()) == Ok(false);
         let is_given =
             own.iter().any(|word| word.to_string_lossy().split('=').next() == Some(&flag));
-        (!is_default && !is_given).then(|| format!("`dev` ignores {name}; give it the flag {flag}"))
+        (!is_default && !is_given).then(|| format!("`dev` ignores {name}; pass {flag} instead"))
     })
 }
 
@@ -67,14 +67,15 @@ pub(super) fn check(matches: &ArgMatches, arguments: &[OsString]) -> Vec<ConfigE
     let refused = given.filter_map(clap::Arg::get_long).filter(|long| !ACCEPTED.contains(long));
     let fault = |long| {
         ConfigError::Value(format!(
-            "--{long}: `dev` chooses this setting itself; use a flag of `ticketing-server dev \
-             --help` after `dev`, or start a server without `dev`"
+            "--{long}: `dev` chooses this setting itself; remove the flag (see `ticketing-server \
+             dev --help`), or start a server without `dev`"
         ))
     };
     let mut faults: Vec<_> = refused.map(fault).collect();
 
     if matches.try_contains_id(env_file::LONG).is_ok_and(|is_given| is_given) {
-        let fault = "--env-file: `dev` reads no variables; use its flags, or leave out `dev`";
+        let fault = "--env-file: `dev` does not read environment variables or env files; use its \
+                     flags, or leave out `dev`";
         faults.push(ConfigError::Value(fault.into()));
     }
 

@@ -84,11 +84,16 @@ impl EnvFiles {
                 opened.take(ENV_FILE_SIZE_BYTES_MAX as u64 + 1).read_to_end(&mut content)
             })
             .map_err(|error| {
-                format!("--{LONG}: {file}: {error}; name a file that this user can read")
+                format!(
+                    "--{LONG}: {file}: {error}; check that the file exists and that this user can \
+                     read it"
+                )
             })?;
         if content.len() > ENV_FILE_SIZE_BYTES_MAX {
             let problem = format!("larger than {ENV_FILE_SIZE_BYTES_MAX} bytes");
-            return Err(format!("--{LONG}: {file}: {problem}; name a file with settings"));
+            return Err(format!(
+                "--{LONG}: {file}: {problem}; expected a text file with NAME=VALUE lines"
+            ));
         }
 
         let Content { assignments, warnings, fault } = env_syntax::parse(&content);
@@ -104,7 +109,7 @@ impl EnvFiles {
                 && environment.iter().all(|(other, _)| *other != *name)
             {
                 self.warnings.push(format!(
-                    "{place}: {} has no value, here or in the environment, so it is not set; write \
+                    "{place}: {} has no value, here or in the environment, so it is not set; use \
                      NAME=VALUE",
                     excerpt(&name)
                 ));
@@ -125,8 +130,8 @@ impl EnvFiles {
             // reads the file as root.
             Err(error) if error.kind() == ErrorKind::NotFound => {}
             Err(error) => warnings.push(format!(
-                "{}: {error}, so its settings are not compared with the environment; let this \
-                 user read it",
+                "{}: {error}, so its settings cannot be compared with the environment; make the \
+                 file readable by this user",
                 visible_path(path)
             )),
         }
@@ -135,13 +140,14 @@ impl EnvFiles {
         let settings = Settings::command();
         for name in settings.get_arguments().filter_map(|arg| arg.get_env()?.to_str()) {
             let Some(Variable { value, place, .. }) = file.variables.get(name) else { continue };
-            let remedy = "write only NAME=VALUE on the line, without `export` or a comment";
+            let remedy = "put only NAME=VALUE on the line, without `export` or a comment";
             match std::env::var_os(name) {
-                None => faults.push(format!("{place}: the server does not get {name}; {remedy}")),
+                None => faults
+                    .push(format!("{place}: {name} is not being passed to the server; {remedy}")),
                 // Only a warning, because another env file may override the value on purpose.
                 Some(received) if !is_same(&received, value.reveal()) => warnings.push(format!(
-                    "{place}: the server gets another value for {name}; unless you set it \
-                     elsewhere too, {remedy}"
+                    "{place}: the server is getting a different value for {name}; unless you are \
+                     overriding it on purpose, {remedy}"
                 )),
                 Some(_) => {}
             }

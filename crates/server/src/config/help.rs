@@ -39,11 +39,13 @@ pub(super) fn adapt(program: Command, arguments: &[OsString]) -> Command {
 /// than to the server.
 fn meaning_for_commands(long: &str) -> Option<&'static str> {
     match long {
-        "listen" => {
-            Some("Address on which the server listens. It selects a server on this machine")
+        "listen" => Some("Listen address of the server, used to find it on this machine"),
+        "admin-socket" => {
+            Some("Path of the server's admin socket, if it was started with this setting")
         }
-        "admin-socket" => Some("The server's admin socket, if the server has this setting"),
-        "operator-token-file" => Some("File whose first token is your operator's token, for --url"),
+        "operator-token-file" => {
+            Some("File with your operator token, for use with --url. The first token is used")
+        }
         _ => None,
     }
 }

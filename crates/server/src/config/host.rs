@@ -22,7 +22,7 @@ impl Host {
             return Ok(Vec::new());
         }
         if item.contains("://") {
-            return Err("this is a URL; write only HOST or HOST:PORT".into());
+            return Err("this is a URL; expected only HOST or HOST:PORT".into());
         }
         let is_address = |word: &&str| word.contains(char::is_alphanumeric);
         let has_several =
@@ -30,7 +30,7 @@ impl Host {
         if item.split('/').any(has_several) && !item.contains(['@', '$', '{']) {
             let separator = if item.contains(';') { "a semicolon" } else { "a space" };
             return Err(format!(
-                "\"{}\" has {separator} in it; separate the addresses with commas",
+                "\"{}\" contains {separator}; separate the addresses with commas",
                 excerpt(item)
             ));
         }
@@ -49,7 +49,7 @@ impl Host {
     fn of_address(address: &str) -> Result<Self, String> {
         // Keep the text before `@` out of the message, because it may contain a password.
         if let Some((_, rest)) = address.rsplit_once('@') {
-            return Err(format!("\"…@{}\" has a user's name; write only the host", excerpt(rest)));
+            return Err(format!("\"…@{}\" contains a user name; use only the host", excerpt(rest)));
         }
 
         let host = match address.rsplit_once(':') {
@@ -62,7 +62,7 @@ impl Host {
         match ServerName::try_from(bare.as_str()) {
             Ok(_) => Ok(Self(bare)),
             Err(_) => Err(format!(
-                "\"{}\" {}; write a host name in ASCII, or an IP address",
+                "\"{}\" {}; expected an ASCII host name or an IP address",
                 excerpt(address),
                 cause(host)
             )),
@@ -73,8 +73,8 @@ impl Host {
     pub(crate) fn certificate_warning(&self) -> Option<String> {
         self.0.contains('_').then(|| {
             format!(
-                "{}: Java clients before 0.1.1 refuse a name with an underscore in TLS; upgrade \
-                 them, or give the server a name without one too",
+                "{}: Java clients before 0.1.1 reject TLS host names that contain an underscore; \
+                 upgrade them, or add a host name without an underscore",
                 self.0
             )
         })
@@ -104,14 +104,20 @@ fn cause(host: &str) -> String {
     let is_plain = |each: &char| each.is_ascii_alphanumeric() || "-._".contains(*each);
     match host.chars().find(|each| !is_plain(each)) {
         _ if host.is_empty() => "has no host".into(),
-        Some('$' | '%' | '{' | '<') => "has a variable or a placeholder in it".into(),
-        Some('[') => "has no IPv6 address in its brackets, or more than a port after them".into(),
-        Some(':') => "has no port from 1 to 65535 after its colon".into(),
-        Some(';') => "has a semicolon where a comma belongs".into(),
-        Some(' ') => "has a space in it".into(),
-        Some(other) => format!("has the character {}", excerpt(&other.to_string())),
-        None if !host.contains(char::is_alphabetic) => "is neither a name nor an IP address".into(),
-        None => "has a part that is empty, too long, a final number, or has an outer hyphen".into(),
+        Some('$' | '%' | '{' | '<') => "contains an unexpanded variable or placeholder".into(),
+        Some('[') => {
+            "has an invalid IPv6 address in brackets, or an invalid port after them".into()
+        }
+        Some(':') => "has an invalid port (must be 1 to 65535)".into(),
+        Some(';') => "contains a semicolon instead of a comma".into(),
+        Some(' ') => "contains a space".into(),
+        Some(other) => format!("contains the character {}", excerpt(&other.to_string())),
+        None if !host.contains(char::is_alphabetic) => "is malformed".into(),
+        None => {
+            "has a part that is empty, is too long, or starts or ends with a hyphen, or its last \
+             part is a number"
+                .into()
+        }
     }
 }
 
@@ -137,21 +143,21 @@ mod tests {
     #[test]
     fn what_is_no_host_is_refused_with_the_cause() {
         for (item, cause) in [
-            ("root:secret@a:5225", "\"…@a:5225\" has a user's name"),
+            ("root:secret@a:5225", "\"…@a:5225\" contains a user name"),
             ("tcp://secret@a:5225", "is a URL"),
-            ("$NODE_A:5225", "has a variable"),
-            ("{{node}}:5225", "or a placeholder"),
-            ("node a:5225", "has a space"),
-            ("a;b:5225", "has a semicolon"),
-            ("a:1 b:1 c:1", "has a space in it; separate the addresses with commas"),
-            ("a:1/a:2;b:1/b:2", "has a semicolon in it; separate the addresses with commas"),
+            ("$NODE_A:5225", "unexpanded variable"),
+            ("{{node}}:5225", "or placeholder"),
+            ("node a:5225", "contains a space"),
+            ("a;b:5225", "contains a semicolon"),
+            ("a:1 b:1 c:1", "a space; separate the addresses with commas"),
+            ("a:1/a:2;b:1/b:2", "a semicolon; separate the addresses with commas"),
             ("[::1]:1 [::1]:2", "separate the addresses with commas"),
             ("a:1/", "has no host"),
-            ("a:65536", "has no port"),
-            ("[a]:1", "has no IPv6 address"),
-            ("*.example", "has the character *"),
-            ("a\u{200b}b:1", r"has the character \u{200b}"),
-            ("10.0.0.256:1", "is neither a name nor an IP address"),
+            ("a:65536", "invalid port (must"),
+            ("[a]:1", "invalid IPv6 address"),
+            ("*.example", "contains the character *"),
+            ("a\u{200b}b:1", r"contains the character \u{200b}"),
+            ("10.0.0.256:1", "is malformed"),
             ("a..b:1", "has a part that is empty"),
             (&"a".repeat(100_000), "… (100000 bytes)\" has a part"),
         ] {

@@ -42,7 +42,7 @@ pub(super) fn explain(error: &clap::Error) -> Option<String> {
     };
     Some(format!(
         "{place} is a URL, which belongs in a client's TICKETING_URL, or after --url for `status`, \
-         `locks` and `release`; otherwise name a server with --listen IP:PORT or --admin-socket \
-         PATH, and see --help for the form of other values\n"
+         `locks` and `release`. To select a local server, use --listen IP:PORT or --admin-socket \
+         PATH. For other values, see --help\n"
     ))
 }

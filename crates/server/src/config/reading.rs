@@ -205,7 +205,7 @@ mod tests {
         let (is_read, faults) = faults(&arguments, &variables);
         assert!(is_read);
         let parts =
-            ["TICKETING_LISEN", "TICKETING_SOLT", "--max-keys", "--threads", "write IP:PORT"];
+            ["TICKETING_LISEN", "TICKETING_SOLT", "--max-keys", "--threads", "expected IP:PORT"];
         assert_eq!(faults.len(), parts.len(), "{faults:#?}");
         for part in parts {
             assert!(faults.iter().any(|fault| fault.contains(part)), "{part}: {faults:#?}");

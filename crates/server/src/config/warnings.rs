@@ -36,7 +36,7 @@ impl Settings {
             let Some(path) = path else { continue };
             let remedy = match name {
                 "TICKETING_STATE_DIR" => &state_dir_remedy(),
-                _ => "write the path itself",
+                _ => "set it to the exact path",
             };
             let found = self.place(name, &path.to_string_lossy()).zip(path_warning(path));
             warnings.extend(found.map(|(place, warning)| format!("{place}: {warning}; {remedy}")));

@@ -77,7 +77,9 @@ impl Launcher {
         }
 
         let watcher = Watcher::start()
-            .inspect_err(|error| warn!(%error, "no /bin/sh, so the command may outlive `dev`"))
+            .inspect_err(
+                |error| warn!(%error, "cannot run /bin/sh, so the command may outlive `dev`"),
+            )
             .ok();
         let mut input = watcher.as_ref().map(|watcher| watcher.input.try_clone()).transpose()?;
         let prepare = move || {

@@ -57,8 +57,8 @@ pub fn raise_file_limit(max_connections: u32) {
         Err(error) => warn!(
             %error,
             needed,
-            "cannot read or raise the limit on open files; raise it before the start (ulimit -n, \
-             LimitNOFILE=)"
+            "cannot read or raise the open file limit; raise it before starting the server (ulimit \
+             -n, LimitNOFILE=)"
         ),
     }
 }

@@ -26,7 +26,8 @@ pub(crate) fn notify_ready() {
     if let Some(socket) = env::var_os(VARIABLE)
         && let Err(error) = send(&socket, b"READY=1")
     {
-        warn!(%error, "cannot tell the service manager that the server listens; check {VARIABLE}");
+        warn!(%error, "cannot notify the service manager that the server is listening; check \
+                       {VARIABLE}");
     }
 }
 
@@ -47,7 +48,9 @@ pub(crate) async fn keep_alive<T>(use_engine: impl Fn() -> T) {
     // Reuse one socket, so that the pings continue even if the server runs out of descriptors.
     let sender = match sender() {
         Ok(sender) => sender,
-        Err(error) => return warn!(%error, "cannot tell the watchdog; raise LimitNOFILE="),
+        Err(error) => {
+            return warn!(%error, "cannot notify the systemd watchdog; try raising LimitNOFILE=");
+        }
     };
     loop {
         use_engine();

@@ -23,11 +23,13 @@ pub(crate) fn report_delay<T>(mut stop: Vec<Signal>, step: impl FnOnce() -> T) -
             return;
         }
         warn!(
-            "still starting: waiting for the disk of TICKETING_STATE_DIR, or that of the token \
-             and certificate files; if this goes on, check whether the disk answers"
+            "still starting: waiting for the disk of TICKETING_STATE_DIR, or the disk with the \
+             token and certificate files; if this continues, check that the disk is responding"
         );
         if is_stopped_before(&end, &mut stop) {
-            warn!("told to stop; exiting unless the start ends within {STOPPED_START_TIME_MAX:?}");
+            warn!(
+                "told to stop; exiting unless startup finishes within {STOPPED_START_TIME_MAX:?}"
+            );
             if lasts(&end, STOPPED_START_TIME_MAX) {
                 process::exit(1);
             }

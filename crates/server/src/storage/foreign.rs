@@ -136,8 +136,9 @@ impl fmt::Display for ForeignLocks {
         write!(
             f,
             "TICKETING_STATE_DIR: {} was left by another server or cluster, whose clients may \
-             still hold locks, so nothing is granted for {:.0} s after the start. If it stopped \
-             at least that long ago, you can empty the directory before the start instead",
+             still hold locks, so no locks will be granted for {:.0} s after startup. If that \
+             server or cluster stopped at least that long ago, you can empty the directory before \
+             starting to skip the wait",
             self.file.display(),
             self.time_left.as_secs_f64().ceil()
         )

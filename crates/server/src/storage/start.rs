@@ -34,8 +34,8 @@ impl fmt::Display for ClockError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(
             f,
-            "the system clock is wrong ({} s since 1970), and fencing tokens begin at the clock; \
-             set the clock, and start the server after the time service",
+            "the system clock is wrong ({} s since 1970), and fencing tokens are derived from it; \
+             set the clock, and start the server only after time synchronisation",
             self.unix_seconds
         )
     }

@@ -58,7 +58,7 @@ pub(super) async fn run(
         Err(error) => {
             let (code, remedy) = match error.kind() {
                 ErrorKind::NotFound => (EXIT_NOT_FOUND, "check its name and PATH"),
-                _ => (EXIT_CANNOT_START, "check that it is a program which this user may run"),
+                _ => (EXIT_CANNOT_START, "check that it is executable by this user"),
             };
             report(&format_args!("cannot run {name}: {error}; {remedy}"));
             return Ok(code.into());

@@ -43,8 +43,8 @@ pub(crate) struct Arguments {
         value_parser = PossibleValuesParser::new(["1", "3", "5"]).try_map(|text| text.parse::<u8>())
     )]
     nodes: u8,
-    /// Use TLS with a temporary authority, and require a token. The URL contains the token and the
-    /// path of the authority's certificate.
+    /// Use TLS with a temporary CA, and require a token. The URL contains the token and the path of
+    /// the CA certificate.
     #[arg(long)]
     tls: bool,
     /// Let holders renew their leases, as TICKETING_LONG_HOLDS does for other servers. The flag
@@ -54,15 +54,16 @@ pub(crate) struct Arguments {
         default_missing_value = "true", value_parser = config::parse_switch
     )]
     long_holds: Option<bool>,
-    /// Print the first line for a shell: export TICKETING_URL='…'.
+    /// Print the first line as a shell command: export TICKETING_URL='…'.
     #[arg(long, conflicts_with = "command")]
     export: bool,
     /// Stop when standard input is closed, instead of when the parent process ends or gets a
     /// Ctrl-C.
     #[arg(long, conflicts_with = "command")]
     stop_with_input: bool,
-    /// Command to run with TICKETING_URL, and its arguments. Its exit code becomes that of `dev`:
-    /// 128 + n if signal n ended it, 126 if it cannot be started, and 127 if it is not found.
+    /// Command to run with TICKETING_URL set, and its arguments. `dev` exits with the command's
+    /// exit code, or with 128 + n if signal n killed it, 126 if it cannot be started, and 127 if it
+    /// is not found.
     #[arg(last = true, value_name = "COMMAND")]
     command: Vec<OsString>,
 }
@@ -76,7 +77,7 @@ pub(crate) async fn serve(
     inherited: Inherited,
 ) -> Result<ExitCode, Box<dyn Error>> {
     config::ignored_by_dev(env::args_os(), env::var_os).for_each(|warning| warn!("{warning}"));
-    let fault = |error| format!("cannot handle signals: {error}; raise the limit of open files");
+    let fault = |error| format!("cannot handle signals: {error}; raise the open file limit");
 
     if let Some((program, program_arguments)) = arguments.command.split_first() {
         let launcher = Launcher::new(inherited).map_err(fault)?;
@@ -186,8 +187,8 @@ async fn caller_gone(parent: Parent, input: Option<oneshot::Receiver<Infallible>
     tokio::select! {
         Some(()) = input_end => {}
         () = parent.ended(), if !is_watched || io::stdin().is_terminal() => warn!(
-            "`dev` stops because the process that started it has ended; keep that process, or use \
-             `dev -- COMMAND` or --stop-with-input"
+            "`dev` is stopping because the process that started it has exited; keep that process \
+             running, or use `dev -- COMMAND` or --stop-with-input"
         ),
     }
 }
@@ -229,6 +230,6 @@ fn watch_input() -> Result<oneshot::Receiver<Infallible>, String> {
     };
     match thread::Builder::new().name("input".into()).spawn(read) {
         Ok(_) => Ok(end),
-        Err(error) => Err(format!("cannot start a thread: {error}; raise the limit of processes")),
+        Err(error) => Err(format!("cannot start a thread: {error}; raise the process limit")),
     }
 }

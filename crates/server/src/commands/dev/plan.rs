@@ -122,7 +122,10 @@ impl Plan {
         let ca = self.ca.as_deref().map(|path| {
             path.to_str().ok_or_else(|| {
                 let path = visible_path(path);
-                format!("{path}: a URL needs a path in UTF-8; set TMPDIR to another directory")
+                format!(
+                    "{path}: the path must be valid UTF-8 to be used in a URL; set TMPDIR to \
+                     another directory"
+                )
             })
         });
         Ok(Url {

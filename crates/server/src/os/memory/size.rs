@@ -24,7 +24,7 @@ const UNITS: [(&str, u128); 9] = [
 /// The error for a memory size that is malformed or too small.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error(
-    "not a size of at least {}M; write a number of bytes, or 400M, 1.5Gi",
+    "expected a size of at least {}M, in bytes or with a unit, such as 400M or 1.5Gi",
     MEMORY_LIMIT_SIZE_BYTES_MIN / 1_000_000
 )]
 pub struct MemorySizeError;

@@ -10,9 +10,8 @@ pub(crate) use tokio::net::{TcpListener as Listener, TcpStream as Stream};
 
 /// The message that explains that Windows has no admin socket.
 pub(crate) const REFUSAL: Option<&str> = Some(
-    "on Windows the server has no admin socket, which the commands `status`, `locks` and `release` \
-     need without --url; use that flag, look at the live page (TICKETING_HTTP_LISTEN), or run the \
-     server on Linux",
+    "on Windows the server has no admin socket; pass --url to `status`, `locks` and `release`, use \
+     the live page (TICKETING_HTTP_LISTEN), or run the server on Linux",
 );
 
 pub(crate) fn check_path(_: &Path) -> io::Result<()> {

@@ -42,7 +42,7 @@ impl Launcher {
 
     pub(crate) fn start(self, mut command: Command) -> io::Result<Child> {
         if let Err(error) = end_descendants_with_this_process() {
-            warn!(%error, "no job object, so the command may outlive `dev`");
+            warn!(%error, "cannot set up a Windows job object, so the command may outlive `dev`");
         }
         let process = match command.spawn() {
             Err(error) if error.kind() == ErrorKind::NotFound => {

@@ -7,8 +7,8 @@ use std::path::Path;
 
 /// The message that explains that Windows has no state directory.
 pub(crate) const STATE_DIRECTORY_REFUSAL: Option<&str> = Some(
-    "on Windows the server has no state directory; unset it to keep the locks only in memory, or \
-     run the server on Linux",
+    "on Windows the server does not support a state directory; unset it to keep the locks only in \
+     memory, or run the server on Linux",
 );
 
 /// Stubs for Unix's positional I/O. They always fail, because only the state directory needs them.

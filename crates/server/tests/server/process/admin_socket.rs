@@ -36,7 +36,7 @@ fn commands_find_a_server_by_its_address() {
     let open = std::fs::Permissions::from_mode(0o777);
     std::fs::set_permissions(directory.path(), open).expect("ours");
     let server = start(&listen);
-    assert!(status().errors.contains("others can open it"), "{}", status().errors);
+    assert!(status().errors.contains("users can access it"), "{}", status().errors);
     server.stop();
 }
 
@@ -50,7 +50,7 @@ fn status_waits_for_the_first_server_of_a_machine() {
 
     // Meanwhile, the first command finds no directory either.
     let impatient = end(status("1"));
-    assert!(impatient.errors.contains("check that the server runs"), "{}", impatient.errors);
+    assert!(impatient.errors.contains("does not seem to be running"), "{}", impatient.errors);
     let server = Server::start_with(&[], &settings);
     let waited = output_of(waiting);
     assert!(waited.status.success(), "{}", String::from_utf8_lossy(&waited.stderr));

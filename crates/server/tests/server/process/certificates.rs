@@ -148,12 +148,15 @@ fn a_refused_command_leaves_no_files() {
     fs::copy(home.path().join("one/ca.pem"), home.path().join("mixed/ca.pem")).expect("copied");
     let renew = |authority| vec!["certificates", "--hosts", "a", "--authority", authority];
     for (arguments, words) in [
-        ([&NEW[..], &["a,b,*.example:1"]].concat(), "--slots: \"*.example:1\" has the character *"),
+        (
+            [&NEW[..], &["a,b,*.example:1"]].concat(),
+            "--slots: \"*.example:1\" contains the character *",
+        ),
         (vec!["cluster", "new", "--slots", "a,b,c", "--out", "x"], "--tls"),
-        (vec!["certificates", "--hosts", "a,,b"], "a server has no host"),
+        (vec!["certificates", "--hosts", "a,,b"], "entries is empty"),
         (vec!["certificates", "--hosts", "a", "--out", "no/parent"], "--out: no/parent: "),
         (renew("one/slot-0"), "--authority: one/slot-0/ca-key.pem: "),
-        (renew("mixed"), "has not made it for the key beside it"),
+        (renew("mixed"), "does not match the CA's private key"),
     ] {
         let ended = run_in(home.path(), &arguments);
         assert!(!ended.status.success() && ended.errors.contains(words), "{}", ended.errors);
@@ -175,7 +178,7 @@ fn a_new_cluster_refuses_what_is_no_host_and_a_node_only_warns() {
         let shown = node(&["cluster", "show"], slots).output;
         shown.lines().find(|line| line.starts_with("fingerprint=")).expect("a line").to_owned()
     };
-    for (host, cause) in [("root@a", "a user's"), ("$NODE_A", "a variable"), ("node a", "a space")]
+    for (host, cause) in [("root@a", "user name"), ("$NODE_A", "unexpanded"), ("node a", "a space")]
     {
         let slots = format!("{host}:5225,b,c");
         let refused = new(&slots);
@@ -203,8 +206,7 @@ fn a_name_that_java_refuses_gets_its_certificate_and_a_warning() {
     let home = tempfile::tempdir().expect("a directory");
     for command in [&["certificates", "--hosts"][..], &NEW] {
         let ended = run_in(home.path(), &[command, &["shop_locks,shop-locks,127.0.0.1"]].concat());
-        let warning =
-            "ticketing-server: warning: shop_locks: Java clients before 0.1.1 refuse a name";
+        let warning = "ticketing-server: warning: shop_locks: Java clients before 0.1.1 reject TLS";
         assert!(ended.status.success() && ended.errors.starts_with(warning), "{}", ended.errors);
         assert_eq!(ended.errors.lines().count(), 1, "{}", ended.errors);
     }

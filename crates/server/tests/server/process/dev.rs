@@ -163,7 +163,7 @@ fn it_says_that_it_stops_with_its_parent() {
     let mut dev = Dev::spawn(parent);
     dev.process.kill();
     let rest = io::read_to_string(dev.output).expect("text");
-    assert!(rest.contains("stops because the process that started it has ended"), "{rest}");
+    assert!(rest.contains("the process that started it has exited"), "{rest}");
 }
 
 #[test]
@@ -231,7 +231,7 @@ fn a_variable_that_it_ignores_gets_a_warning_with_the_flag() {
     let errors = |flags: &[&str], name: &str, value: &str| {
         run(&[&["dev", "--stop-with-input"], flags].concat(), &[(name, value.into())]).errors
     };
-    let warning = "ignores TICKETING_LONG_HOLDS; give it the flag --long-holds";
+    let warning = "ignores TICKETING_LONG_HOLDS; pass --long-holds";
     assert!(errors(&[], "TICKETING_LONG_HOLDS", "true").contains(warning));
     assert!(errors(&[], "TICKETING_MAX_KEYS", "5").contains("the flag --max-keys"));
     assert!(!errors(&["--long-holds"], "TICKETING_LONG_HOLDS", "true").contains("ignores"));

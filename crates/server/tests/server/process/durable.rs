@@ -344,7 +344,7 @@ fn files_that_are_removed_are_written_again_each_time() {
         let path = home.state().join(name);
         let remove = if name.is_empty() { fs::remove_dir_all } else { fs::remove_file };
         server.while_stopped(|| remove(path)).expect("ours");
-        home.wait_for_log("its files are written again");
+        home.wait_for_log("was emptied or replaced");
         token = pass_on(&server, "k", token);
         server.kill();
         server = home.start(DURABLE);

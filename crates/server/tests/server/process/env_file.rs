@@ -59,14 +59,14 @@ fn a_flag_wins_over_a_file_and_a_file_over_earlier_ones_and_the_environment() {
 #[test]
 fn a_fault_names_the_file_and_the_line_and_shows_no_token() {
     for (second, words) in [
-        (format!("TICKETING_TOKEN {TOKEN}"), "not NAME=VALUE"),
-        (format!("TICKETING_TOKEN=\"{TOKEN}"), "a quote is not closed"),
+        (format!("TICKETING_TOKEN {TOKEN}"), "expected NAME=VALUE"),
+        (format!("TICKETING_TOKEN=\"{TOKEN}"), "missing closing quote"),
         (format!("TICKETING_TOKN={TOKEN}"), "TICKETING_TOKN: no such setting"),
         (format!("TICKETING_TOKEN={TOKEN}\nTICKETING_TOKEN_FILE=f"), "Use only one"),
         (format!("TICKETING_STATE_DIR=ticketing://{TOKEN}@a"), "is a URL"),
-        ("TICKETING_MAX_KEYS=many".to_owned(), "write a number"),
-        ("TICKETING_SLOT=${SLOT}".to_owned(), "Nothing has filled in the placeholder"),
-        ("TICKETING_LONG_HOLDS=maybe".to_owned(), "write true or false"),
+        ("TICKETING_MAX_KEYS=many".to_owned(), "expected a number"),
+        ("TICKETING_SLOT=${SLOT}".to_owned(), "placeholder that was not expanded"),
+        ("TICKETING_LONG_HOLDS=maybe".to_owned(), "expected true or false"),
     ] {
         let text = format!("TICKETING_LISTEN=127.0.0.1:0\r\n{second}");
         let Ended { status, errors, .. } =
@@ -84,7 +84,7 @@ fn a_file_that_cannot_be_used_is_refused() {
         ("status --env-file /dev/zero", "larger than"),
         ("status --env-file", "a value is required"),
         ("status --env-file ticketing://s3cr3t@a", "is a URL"),
-        ("dev --stop-with-input --env-file a.env", "--env-file: `dev` reads no variables"),
+        ("dev --stop-with-input --env-file a.env", "--env-file: `dev` does not read"),
     ] {
         let Ended { status, errors, .. } = run_with([b"", b""], line, &[]);
         assert!(status.code() == Some(78) && errors.contains(words), "{line}: {errors}");
@@ -169,11 +169,16 @@ fn check_reports_the_settings_of_a_file_that_have_not_arrived() {
     let with_comment = format!("{TOKEN} # ours");
     for (name, received, code, words) in [
         ("a.env", Some(TOKEN), 0, ""),
-        ("a.env", None, 1, "a.env, line 3: the server does not get TICKETING_TOKEN;"),
-        ("a.env", Some(&with_comment), 0, "warning: a.env, line 3: the server gets another value"),
-        ("b.env", None, 1, "b.env, line 1: not NAME=VALUE"),
+        ("a.env", None, 1, "a.env, line 3: TICKETING_TOKEN is not being passed"),
+        (
+            "a.env",
+            Some(&with_comment),
+            0,
+            "warning: a.env, line 3: the server is getting a different value",
+        ),
+        ("b.env", None, 1, "b.env, line 1: expected NAME=VALUE"),
         ("missing.env", None, 0, ""),
-        ("a.env/unreadable", None, 0, "are not compared"),
+        ("a.env/unreadable", None, 0, "cannot be compared"),
     ] {
         let variables = Vec::from_iter(received.map(|token| ("TICKETING_TOKEN", token)));
         let line = format!("check --listen 127.0.0.1:0 --expect-env {name}");

@@ -74,7 +74,7 @@ fn the_format_may_be_written_as_an_env_file_leaves_it() {
         }
     }
     let log = log_of("--listen 127.0.0.1:0", "xml", false);
-    assert!(log.contains("write text or json"), "{log}");
+    assert!(log.contains("expected text or json"), "{log}");
 }
 
 #[test]

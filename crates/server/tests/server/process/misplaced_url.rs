@@ -57,7 +57,7 @@ fn no_variable_but_a_token_takes_a_url() {
 #[test]
 fn commands_say_which_server_they_ask_if_the_url_names_another() {
     let warns = |arguments: &[&str], variables: &[(&str, &str)]| {
-        run(arguments, variables).1.contains("asking the server at 127.0.0.1:5225, not that of")
+        run(arguments, variables).1.contains("asking the server at 127.0.0.1:5225, not the one in")
     };
     let other = ("TICKETING_URL", URL);
     for arguments in [&["locks"][..], &["status"], &["release", "k", "--token", "1"]] {

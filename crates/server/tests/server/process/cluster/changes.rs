@@ -96,11 +96,11 @@ fn a_leader_that_steps_down_redirects_its_waiters_and_serves_when_it_leads_again
     assert_eq!(client.receive(), Reply::TimedOut { request_id: id(3) });
     let stepped = run(&["step-down"], &cluster.settings(first));
     let second = cluster.leader().0;
-    assert_eq!(stepped.output, format!("slot {second} leads now\n"), "{}", stepped.errors);
+    assert_eq!(stepped.output, format!("slot {second} is now the leader\n"), "{}", stepped.errors);
     let leader = Slot::new(second as u8);
     assert_eq!(answer(&mut client), Reply::Moved { request_id: id(2), leader });
     let again = run(&["step-down"], &cluster.settings(first));
-    assert_eq!(again.output, format!("slot {second} leads already\n"), "{}", again.errors);
+    assert_eq!(again.output, format!("slot {second} is already the leader\n"), "{}", again.errors);
 
     eventually("the first node leads again", || {
         run(&["step-down"], &cluster.settings(cluster.leader().0));

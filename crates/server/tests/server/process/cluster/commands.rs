@@ -24,7 +24,7 @@ fn new_show_and_the_start_line_print_the_same_fingerprint() {
     let mut fresh = cluster.settings(1);
     fresh.retain(|(name, _)| *name != "TICKETING_SLOT");
     let refused = run(&["cluster", "show"], &fresh);
-    let remedy = "set this node's position in TICKETING_CLUSTER_SLOTS, counted from 0";
+    let remedy = "position in TICKETING_CLUSTER_SLOTS, numbered from 0";
     assert!(!refused.status.success() && refused.errors.contains(remedy), "{}", refused.errors);
     let line = cluster.start(1, &[]);
     let words: Vec<_> = line.trim_end().split(' ').collect();
@@ -81,11 +81,8 @@ fn an_invalid_identity_is_refused_with_a_reason() {
         assert!(!ended.status.success() && ended.output.is_empty(), "{arguments:?}");
         assert!(ended.errors.contains(part), "{part:?} in {}", ended.errors);
     };
-    refused(&["cluster", "new", "--slots", "a:1,b:1"], "lists 2 slots; a cluster has 3 or 5");
-    refused(
-        &["cluster", "new", "--slots", "a:1,b:1,7"],
-        "\"7\" is neither a name nor an IP address",
-    );
+    refused(&["cluster", "new", "--slots", "a:1,b:1"], "lists 2 slots; a cluster must have 3 or 5");
+    refused(&["cluster", "new", "--slots", "a:1,b:1,7"], "\"7\" is malformed");
     refused(&["cluster", "new", "--slots", "a:1,b:1,c:1", "--window", "0"], "--window");
     refused(&["cluster", "show"], "TICKETING_CLUSTER_ID: not set");
 }

@@ -132,7 +132,7 @@ fn a_node_whose_locks_exceed_its_memory_exits_and_loses_nothing() {
         (0..1_000).for_each(|_| assert!(matches!(client.receive(), Reply::Granted { .. })));
     }
     cluster.stop_all();
-    let words = ["the locks of the last run need more memory", "raise TICKETING_MEMORY_LIMIT"];
+    let words = ["the previous run need more memory", "raise TICKETING_MEMORY_LIMIT"];
     is_refused(&cluster, Command::new(PROGRAM), &[("TICKETING_MEMORY_LIMIT", "32M")], &words);
     let mut limited = Command::new("prlimit");
     limited.arg("--data=28000000").arg(PROGRAM);

@@ -38,7 +38,7 @@ fn after_the_loss_of_most_directories_only_the_command_begins_again() {
 
     cluster.stop_all();
     let refused = begin_again(&cluster, 0, 2);
-    assert!(!refused.status.success() && refused.errors.contains("directory of slot 2"));
+    assert!(!refused.status.success() && refused.errors.contains("belongs to slot 2"));
     let refused = run(&["cluster", "begin-again"], &cluster.settings(0));
     assert!(!refused.status.success() && refused.errors.contains("TICKETING_STATE_DIR: not set"));
     assert_steps(&refused.errors, &["with --state-dir", "stop them all", "old leases"]);

@@ -42,7 +42,7 @@ fn commands_follow_the_leader_which_learns_a_name_from_a_renewal() {
     let (plain, first) = (before.take(4, "plain", 250).get().to_string(), address(&before));
     assert_eq!(holder("plain"), ["job", &first]);
     let follower = run(&["locks", "--wide"], &cluster.settings((old + 1) % NODE_COUNT));
-    assert!(follower.errors.contains("only the leader has all"), "{}", follower.errors);
+    assert!(follower.errors.contains("names may be missing"), "{}", follower.errors);
 
     let frozen = cluster.take(old).expect("it runs");
     frozen.signal("STOP").expect("it runs");
