@@ -26,7 +26,7 @@ const _: () = assert!(
 pub const FRAME_TIME_MAX: Duration = Duration::from_secs(20);
 /// How long a client may go without reading any of its waiting replies. See "What ends a
 /// connection" in the client protocol.
-pub const DRAIN_TIME_MAX: Duration = Duration::from_secs(10);
+pub const UNREAD_REPLY_TIME_MAX: Duration = Duration::from_secs(10);
 
 /// The server stops reading from a connection once this many reply bytes are waiting to be written.
 /// While memory is low, it stops as soon as any bytes are waiting.

@@ -16,7 +16,7 @@ pub(super) const OF_LINE: &[Mutant] = &[
         file: "requests/intake.rs",
         right: "Message::read(frame)",
         wrong: "match Message::read(frame) { \
-                (id, Message::Note(_)) if self.locks.refusal(id, now).is_some() => (id, \
+                (id, Message::QueueHint(_)) if self.locks.refusal(id, now).is_some() => (id, \
                 Message::Invalid(ticketing_wire_codec::RequestKind::Release, ErrorCode::BadKey)), \
                 other => other }",
     },

@@ -13,7 +13,7 @@ pub(super) enum Message<'a> {
     Request(Operation<'a>),
     Renewal(Restart<'a>),
     /// A queue position hint, which lets the next acquire keep its position when it is resent.
-    Note(Note),
+    QueueHint(Note),
     /// What the client calls itself.
     Name(&'a str),
     /// A request with an invalid value.
@@ -35,7 +35,7 @@ impl<'a> Message<'a> {
     fn extension(frame: &'a [u8]) -> Option<Self> {
         Restart::decode(frame)
             .map(Self::Renewal)
-            .or_else(|| Note::decode(frame).map(Self::Note))
+            .or_else(|| Note::decode(frame).map(Self::QueueHint))
             .or_else(|| Some(Self::Name(ClientName::decode(frame)?.name)))
     }
 }

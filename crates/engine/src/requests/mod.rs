@@ -33,7 +33,7 @@ pub(crate) mod sessions;
 #[cfg(test)]
 pub(crate) mod tests;
 
-use crate::limits::{DRAIN_TIME_MAX, DUE_COUNT_PER_TURN_MAX, FRAME_TIME_MAX};
+use crate::limits::{DUE_COUNT_PER_TURN_MAX, FRAME_TIME_MAX, UNREAD_REPLY_TIME_MAX};
 use local::Local;
 use locks::Locks;
 use logins::{ForeignKeys, Login, LoginRefusal, TokenId};
@@ -119,7 +119,7 @@ impl fmt::Display for EndReason {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::DrainTime => {
-                let seconds = DRAIN_TIME_MAX.as_secs();
+                let seconds = UNREAD_REPLY_TIME_MAX.as_secs();
                 write!(f, "client read no replies for {seconds} s; check whether it is blocked")
             }
             Self::Fault(fault) => write!(f, "{fault}; use a client of this protocol version"),

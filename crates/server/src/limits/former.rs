@@ -6,6 +6,9 @@ use ticketing_engine::limits as engine;
 /// Number of log entries between two checksums that the nodes compare.
 #[deprecated(note = "use `CHECKSUM_EVERY_ENTRIES`")]
 pub const COMPARE_EVERY_ENTRIES: u64 = engine::CHECKSUM_EVERY_ENTRIES;
+/// How long a client may leave its replies unread.
+#[deprecated(note = "use `UNREAD_REPLY_TIME_MAX`")]
+pub const DRAIN_TIME_MAX: Duration = engine::UNREAD_REPLY_TIME_MAX;
 /// How often a joining node asks to be admitted to the cluster.
 #[deprecated(note = "use `JOIN_REQUEST_PAUSE`")]
 pub const JOIN_ASK_PAUSE: Duration = engine::JOIN_REQUEST_PAUSE;

@@ -1,11 +1,11 @@
 //! The end of a session, and what happens to its grants and waiters.
 
 use super::*;
-use crate::limits::{DRAIN_TIME_MAX, FRAME_TIME_MAX, LEAVING_COUNT_PER_TURN_MAX};
+use crate::limits::{FRAME_TIME_MAX, LEAVING_COUNT_PER_TURN_MAX, UNREAD_REPLY_TIME_MAX};
 use ticketing_wire_codec::ErrorCode;
 
 const FRAME: u64 = FRAME_TIME_MAX.as_nanos() as u64;
-const DRAIN: u64 = DRAIN_TIME_MAX.as_nanos() as u64;
+const UNREAD: u64 = UNREAD_REPLY_TIME_MAX.as_nanos() as u64;
 
 fn bytes(reply: Reply) -> Vec<u8> {
     reply.encode().as_bytes().to_vec()
@@ -183,9 +183,9 @@ fn a_session_ends_when_replies_make_no_progress_in_time() {
     rig.engine.set_backlog(one, Backlog::Moving, rig.now);
     // The frame is incomplete because the server does not read, so its deadline does not apply.
     assert_eq!(rig.send(one, &acquire(1, 0, 30, "k")[..4]), []);
-    rig.pass(DRAIN - 1);
+    rig.pass(UNREAD - 1);
     rig.engine.set_backlog(one, Backlog::Moving, rig.now);
-    rig.pass(DRAIN - 1);
+    rig.pass(UNREAD - 1);
     assert!(rig.woken().is_empty());
     rig.engine.set_backlog(two, Backlog::Moving, rig.now);
     rig.engine.set_backlog(two, Backlog::None, rig.now);
@@ -193,7 +193,7 @@ fn a_session_ends_when_replies_make_no_progress_in_time() {
     assert_eq!(rig.woken(), [one.index()]);
     assert_eq!(rig.turn(one, &[]), (Turn::End(EndReason::DrainTime), vec![]));
     rig.close(one);
-    rig.pass(2 * DRAIN);
+    rig.pass(2 * UNREAD);
     assert!(rig.woken().is_empty());
 }
 
@@ -205,18 +205,18 @@ fn a_process_pause_does_not_count_against_clients() {
     assert_eq!(rig.send(waiting, &acquire(2, 1, 9, "k")), []);
     assert_eq!(rig.send(slow, &acquire(1, 0, 30, "key")[..5]), []);
     rig.engine.set_backlog(stuck, Backlog::Moving, rig.now);
-    rig.now = Instant::from_nanos(rig.now.as_nanos() + 5 * DRAIN);
+    rig.now = Instant::from_nanos(rig.now.as_nanos() + 5 * UNREAD);
     rig.engine.restart_deadlines(rig.now);
     rig.pass(0);
     // Waits and leases are measured in real time.
     assert_eq!(rig.woken(), [waiting.index()]);
     assert_eq!(rig.send(waiting, &[]), [timed_out(2)]);
     assert_eq!(rig.engine.counters().expired, 1);
-    rig.pass(DRAIN - 1);
+    rig.pass(UNREAD - 1);
     assert!(rig.woken().is_empty());
     rig.pass(1);
     assert_eq!(rig.woken(), [stuck.index()]);
-    rig.pass(FRAME - DRAIN - 1);
+    rig.pass(FRAME - UNREAD - 1);
     assert!(rig.woken().is_empty());
     rig.pass(1);
     assert_eq!(rig.woken(), [slow.index()]);

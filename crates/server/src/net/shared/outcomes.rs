@@ -22,7 +22,7 @@ pub(crate) enum Outcome {
     BusyMemory,
     BusyRequests,
     BusyWaiters,
-    EndedDrainTime,
+    EndedUnreadReplies,
     EndedFrameTime,
     EndedMemory,
     EndedSilent,
@@ -47,7 +47,7 @@ impl Outcome {
         Self::BusyMemory,
         Self::BusyRequests,
         Self::BusyWaiters,
-        Self::EndedDrainTime,
+        Self::EndedUnreadReplies,
         Self::EndedFrameTime,
         Self::EndedMemory,
         Self::EndedSilent,
@@ -73,7 +73,7 @@ impl Outcome {
             Self::BusyMemory => "busy_memory",
             Self::BusyRequests => "busy_requests",
             Self::BusyWaiters => "busy_waiters",
-            Self::EndedDrainTime => "ended_unread_replies",
+            Self::EndedUnreadReplies => "ended_unread_replies",
             Self::EndedFrameTime => "ended_incomplete_request",
             Self::EndedMemory => "ended_for_memory",
             Self::EndedSilent => "ended_silent_at_limit",
@@ -100,7 +100,7 @@ impl Outcome {
             Self::BusyMemory => "acquires refused for lack of memory",
             Self::BusyRequests => "acquires refused at TICKETING_MAX_IN_FLIGHT",
             Self::BusyWaiters => "acquires refused at TICKETING_MAX_WAITERS_PER_KEY",
-            Self::EndedDrainTime => "connections ended: replies were not read",
+            Self::EndedUnreadReplies => "connections ended: replies were not read",
             Self::EndedFrameTime => "connections ended: a request was not completed",
             Self::EndedMemory => "connections ended for lack of memory",
             Self::EndedSilent => "connections ended: silent, while others were refused",
@@ -249,7 +249,7 @@ const fn subject(outcome: Outcome) -> &'static str {
         Outcome::BusyKeys | Outcome::BusyMemory | Outcome::BusyRequests | Outcome::BusyWaiters => {
             "answered Busy"
         }
-        Outcome::EndedDrainTime
+        Outcome::EndedUnreadReplies
         | Outcome::EndedFrameTime
         | Outcome::EndedMemory
         | Outcome::EndedSilent

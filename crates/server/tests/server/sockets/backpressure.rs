@@ -4,7 +4,7 @@ use super::rig::Rig;
 use crate::support::{Client, DISCONNECTS, acquire, eventually, id, now, release};
 use std::io::Write;
 use std::time::Duration;
-use ticketing_server::limits::DRAIN_TIME_MAX;
+use ticketing_server::limits::UNREAD_REPLY_TIME_MAX;
 use ticketing_wire_codec::{Reply, Token};
 
 /// Sends requests without reading the replies, until the server stops reading or ends the
@@ -37,7 +37,7 @@ fn a_client_that_reads_no_replies_is_disconnected() {
         size = fill(&stuck, size);
         rig.counters().sessions == 1
     });
-    assert!(start.elapsed() >= DRAIN_TIME_MAX, "{:?}", start.elapsed());
+    assert!(start.elapsed() >= UNREAD_REPLY_TIME_MAX, "{:?}", start.elapsed());
     assert_eq!(rig.counters().in_flight, 0);
     other.send(&release(2, token, "k"));
     assert_eq!(other.receive(), Reply::Released { request_id: id(2) });
@@ -58,7 +58,7 @@ fn a_disconnect_is_detected_while_reading_is_paused() {
         let start = now();
         go(stuck);
         eventually("the waiter left", || rig.counters().in_flight == 0);
-        assert!(start.elapsed() < DRAIN_TIME_MAX / 2, "{:?}", start.elapsed());
+        assert!(start.elapsed() < UNREAD_REPLY_TIME_MAX / 2, "{:?}", start.elapsed());
     }
     other.send(&release(2, token, "k"));
     assert_eq!(other.receive(), Reply::Released { request_id: id(2) });
