@@ -39,7 +39,7 @@ pub(super) fn lost_all_late(server: &Path, plan: Plan) -> Result<String, String>
     let workload = Workload::start(&cluster, plan.hold);
     // The creation time in an identity has a resolution of one second.
     sleep((WINDOW + Duration::from_secs(1)).saturating_sub(now() - made));
-    lose_all(&mut cluster, workload, "bootstrap window is over")
+    lose_all(&mut cluster, workload, "bootstrap window has expired")
 }
 
 /// The one directory that is left may have missed leases and tokens.

@@ -18,10 +18,10 @@ pub(super) fn refusals(server: &Path, _: Plan) -> Result<String, String> {
     cluster.start(1)?;
     let other = Cluster::new(server, 3)?;
     let variable = |name| (name, other.identity.variable(name));
-    reject(&cluster, variable("TICKETING_CLUSTER_ID"), "another cluster identity")?;
+    reject(&cluster, variable("TICKETING_CLUSTER_ID"), "different cluster identity")?;
     reject(&cluster, variable("TICKETING_PEER_TOKEN"), "wrong peer token")?;
     // A process in slot 2's place claims to be slot 1.
-    reject(&cluster, ("TICKETING_SLOT", "1"), "another slot")?;
+    reject(&cluster, ("TICKETING_SLOT", "1"), "unexpected slot number")?;
     if cluster.leader(Duration::from_secs(1)).is_ok() {
         return Err("a cluster was bootstrapped without all of its slots".into());
     }

@@ -17,7 +17,7 @@ impl fmt::Display for PeerFault {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
             Self::Payload => "malformed frame payload",
-            Self::Size => "frame or snapshot above the size limit",
+            Self::Size => "frame or snapshot exceeds the size limit",
             Self::Type => "unexpected frame type",
         })
     }

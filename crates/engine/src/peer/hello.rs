@@ -89,14 +89,15 @@ impl fmt::Display for Verdict {
         f.write_str(match self {
             Self::Accepted => "accepted",
             Self::Identity => {
-                "another cluster identity or number of slots (compare TICKETING_CLUSTER_ID and \
-                 TICKETING_CLUSTER_SLOTS)"
+                "different cluster identity or number of slots (compare TICKETING_CLUSTER_ID and \
+                 TICKETING_CLUSTER_SLOTS on both nodes)"
             }
-            Self::Slot => "another slot (compare TICKETING_SLOT and TICKETING_CLUSTER_SLOTS)",
+            Self::Slot => {
+                "unexpected slot number (compare TICKETING_SLOT and \
+                 TICKETING_CLUSTER_SLOTS on both nodes)"
+            }
             Self::Token => "wrong peer token (compare TICKETING_PEER_TOKEN)",
-            Self::Version => {
-                "another version of the peer protocol (upgrade one node after another)"
-            }
+            Self::Version => "incompatible peer protocol version (upgrade the nodes one at a time)",
         })
     }
 }

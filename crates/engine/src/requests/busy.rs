@@ -50,20 +50,20 @@ impl fmt::Display for BusyLimit {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
             Self::Keys => {
-                "TICKETING_MAX_KEYS keys are held or waited for; raise it, or look for clients \
-                 that do not release"
+                "the number of keys in use has reached TICKETING_MAX_KEYS; raise it, or look for \
+                 clients that are not releasing their locks"
             }
             Self::Memory => {
-                "the memory for locks is used up; raise the memory limit that the server has \
-                 logged last, or look for clients that do not release"
+                "the memory for locks is used up; raise the server's memory limit (the log shows \
+                 which one applies), or look for clients that are not releasing their locks"
             }
             Self::Requests => {
-                "a connection has TICKETING_MAX_IN_FLIGHT unanswered requests; raise it, or let \
-                 the client open more connections"
+                "a connection has reached its limit of unanswered requests; raise \
+                 TICKETING_MAX_IN_FLIGHT, or have the client open more connections"
             }
             Self::Waiters => {
-                "TICKETING_MAX_WAITERS_PER_KEY requests wait for one key; raise it, or spread the \
-                 work over more keys"
+                "too many requests are waiting for one key; raise TICKETING_MAX_WAITERS_PER_KEY, \
+                 or spread the work over more keys"
             }
         })
     }

@@ -120,25 +120,32 @@ impl fmt::Display for EndReason {
         match self {
             Self::DrainTime => {
                 let seconds = UNREAD_REPLY_TIME_MAX.as_secs();
-                write!(f, "client read no replies for {seconds} s; check whether it is blocked")
+                write!(
+                    f,
+                    "client has not read its replies for {seconds} s; check whether it is blocked"
+                )
             }
-            Self::Fault(fault) => write!(f, "{fault}; use a client of this protocol version"),
+            Self::Fault(fault) => {
+                write!(f, "{fault}; use a client that supports this server's protocol version")
+            }
             Self::FrameTime => {
                 let seconds = FRAME_TIME_MAX.as_secs();
                 write!(
                     f,
-                    "client did not complete a request within {seconds} s; check whether it is \
-                     blocked or uses another protocol"
+                    "client did not finish sending a request within {seconds} s; check whether it \
+                     is blocked or is using a different protocol"
                 )
             }
-            Self::Behind => f.write_str("this node has caught up with the cluster; connect again"),
+            Self::Behind => {
+                f.write_str("this node has caught up with the cluster; the client should reconnect")
+            }
             Self::Memory => f.write_str(
-                "memory is short, and the client has not read its replies or not completed a \
+                "memory is low, and the client has not read its replies or finished sending a \
                  request; check whether it is blocked, or raise the server's memory limit",
             ),
             Self::Shutdown => f.write_str("the server is stopping"),
             Self::ShutdownTime => {
-                f.write_str("the server is stopping, and the client does not read its replies")
+                f.write_str("the server is stopping, and the client is not reading its replies")
             }
             Self::Withdrawn => {
                 f.write_str("the client has replaced this connection, or its token was removed")

@@ -44,9 +44,9 @@ impl fmt::Display for SnapshotFault {
             Self::Duplicate => {
                 f.write_str("lock snapshot: a token or an arrival occurs twice; fetch it again")
             }
-            Self::Memory => {
-                f.write_str("lock snapshot: it needs more memory; raise the limit of the process")
-            }
+            Self::Memory => f.write_str(
+                "lock snapshot: not enough memory to load it; raise the process's memory limit",
+            ),
             Self::Size => {
                 f.write_str("lock snapshot: its size does not match its counts; fetch it again")
             }

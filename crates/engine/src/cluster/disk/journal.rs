@@ -196,7 +196,7 @@ impl Journal {
 
     /// The reason why the state directory can't be written, or `None` if the disk is healthy.
     pub(crate) fn fault(&self, now: Instant) -> Option<&str> {
-        self.error.as_deref().or(self.is_overdue(now).then_some("the disk does not answer"))
+        self.error.as_deref().or(self.is_overdue(now).then_some("the disk is not responding"))
     }
 
     /// Whether the node has been waiting for its disk for at least `DISK_TIME_MAX`.
@@ -420,7 +420,7 @@ impl Journal {
         }
         let mut due_at = now;
         if std::mem::replace(&mut self.is_log_full, true) {
-            self.error = Some("no space is left for the next record of the log".into());
+            self.error = Some("no space left for the next log record".into());
             due_at = now.after(DISK_RETRY_PAUSE);
         }
         self.can_append = false;

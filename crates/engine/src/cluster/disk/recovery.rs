@@ -56,8 +56,7 @@ impl From<io::Error> for Failure {
 }
 
 const TRUNCATED: Failure = Failure::Damage("a log file is missing or too short");
-pub(super) const INCONSISTENT: Failure =
-    Failure::Damage("the records of its log do not fit together");
+pub(super) const INCONSISTENT: Failure = Failure::Damage("its log records are inconsistent");
 
 /// A member's state, as recovered from its files.
 pub(super) struct Recovered {
@@ -95,7 +94,7 @@ impl Recovery<'_> {
         let reader = Reader::new(files, id)?;
         let [first, second] = Side::BOTH.map(|side| reader.read(files, Place { side, offset: 0 }));
         let newer = [first?, second?].into_iter().flatten().max_by_key(|found| found.sequence);
-        let mut last = newer.ok_or(Failure::Damage("its log has no first record"))?;
+        let mut last = newer.ok_or(Failure::Damage("its log is missing its first record"))?;
         let side = last.place.side;
         let first_sequence = last.sequence;
         if first_sequence < space.marker().first_sequence {

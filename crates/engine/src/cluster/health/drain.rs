@@ -136,18 +136,18 @@ impl fmt::Display for DrainWait {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Confirmation(slots) => {
-                write!(f, "the confirmation of {}; every node has to run", Slots(slots))
+                write!(f, "confirmation from {}; every node must be running", Slots(slots))
             }
             Self::Locks(1) => f.write_str("1 lock"),
             Self::Locks(count) => write!(f, "{count} locks"),
             Self::OldLeases(leases) => leases.fmt(f),
             Self::OldRelease(slots) => write!(
                 f,
-                "an upgrade of {}: releases up to 0.1.1 cannot drain, and grant locks whenever \
-                 they lead",
+                "an upgrade of {}: releases up to 0.1.1 cannot drain, and will grant locks if they \
+                 become the leader",
                 Slots(slots)
             ),
-            Self::Requests => f.write_str("the last requests to be recorded"),
+            Self::Requests => f.write_str("the last requests to be committed"),
         }
     }
 }

@@ -34,13 +34,17 @@ impl fmt::Display for Reason {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match *self {
             Self::Unreachable => f.write_str(
-                "clients reach other nodes but not this one; check its firewall, its certificate \
-                 and its address in the clients' URL",
+                "clients can reach other nodes but not this one; check its firewall, its \
+                 certificate and its address in the clients' URL",
             ),
             Self::Slow { sync, round_trip, better } => write!(
                 f,
                 "{}: a commit takes at least {} ms here, and {} ms on another node",
-                if sync > round_trip { "its disk is slow" } else { "it is far from the others" },
+                if sync > round_trip {
+                    "its disk is slow"
+                } else {
+                    "its network latency to the other nodes is high"
+                },
                 (sync + round_trip).as_millis(),
                 better.as_millis().max(1),
             ),

@@ -35,7 +35,7 @@ fn a_drain_begun_on_a_follower_outlasts_its_leader_and_leaves_directories_withou
     client.send(&[acquire(1, 0, 1, "free"), release(2, token, "k")].concat());
     assert_eq!(answer(&mut client), not_active(1));
     assert_eq!(answer(&mut client), Reply::Released { request_id: id(2) });
-    drain.waits_for(&format!("waiting for the confirmation of slot {first};"));
+    drain.waits_for(&format!("waiting for confirmation from slot {first};"));
     cluster.start_with_directory(first);
     drain.ends_with(0, "drained");
     assert_eq!(cluster.status(first).expect("it answers").value("draining"), Some("true"));

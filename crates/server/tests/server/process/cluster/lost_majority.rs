@@ -4,7 +4,7 @@ use super::rig::{Cluster, NODE_COUNT};
 use crate::process::advice::assert_steps;
 use crate::process::rig::{Ended, run};
 
-const START_ALL: &str = "start every node that does not run, with its own TICKETING_STATE_DIR";
+const START_ALL: &str = "start every node that is not running, with its own TICKETING_STATE_DIR";
 
 fn begin_again(cluster: &Cluster, slot: usize, directory_of: usize) -> Ended {
     let directory = cluster.directory(directory_of).to_str().expect("text").to_owned();
@@ -19,7 +19,7 @@ fn a_node_without_a_majority_says_what_to_start() {
     cluster.nodes[0] = None;
     cluster.nodes[1] = None;
     // It cannot know whether the others serve without it.
-    let own_view = "a majority of the nodes is missing, as far as this node can tell, so it grants";
+    let own_view = "a majority of the nodes is missing, as far as this node can tell";
     cluster.waits_for(2, &[own_view, "no answer from slots 0 and 1", START_ALL]);
 }
 
@@ -79,7 +79,7 @@ fn after_a_crash_without_directories_every_node_says_that_the_identity_is_over()
     (0..NODE_COUNT).for_each(|slot| drop(cluster.ready(slot)));
     cluster.nodes[0] = None;
     cluster.nodes[1] = None;
-    cluster.waits_for(2, &["no answer from slots 0 and 1", "cannot begin again without state"]);
+    cluster.waits_for(2, &["no answer from slots 0 and 1", "cannot recover without state"]);
     (0..2).for_each(|slot| drop(cluster.start(slot, &[])));
     for slot in 0..NODE_COUNT {
         cluster.waits_for(slot, &["have no state directory", "this identity is over"]);

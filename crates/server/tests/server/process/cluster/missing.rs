@@ -14,9 +14,11 @@ fn every_node_says_which_one_is_missing() {
     };
     assert!((0..NODE_COUNT).all(|slot| is_healthy(&cluster, slot, "30")));
     cluster.nodes[1] = None;
-    let missing = "missing slot 1: the service does not survive another loss";
+    let missing = "missing slot 1: the cluster will stop granting locks";
     for slot in [0, 2] {
-        eventually("the loss is shown", || cluster.ready(slot).iter().any(|line| line == missing));
+        eventually("the loss is shown", || {
+            cluster.ready(slot).iter().any(|line| line.starts_with(missing))
+        });
         cluster.wait_for_log(slot, &["WARN", missing]);
         let fault = "fault cannot connect to slot 1: ";
         assert!(cluster.ready(slot).iter().any(|line| line.starts_with(fault)));
@@ -56,9 +58,9 @@ fn a_node_that_the_leader_refuses_says_why() {
     start(&mut cluster, refused, &new);
 
     let silent = format!("no answer from slot {leader}");
-    cluster.waits_for(refused, &["this node knows no leader", &silent]);
+    cluster.waits_for(refused, &["this node has no leader", &silent]);
     let fault = format!("fault cannot connect to slot {leader}: wrong peer token");
     let status = cluster.status(refused).expect("it answers");
     assert!(status.text().contains(&fault), "{}", status.text());
-    cluster.wait_for_log(refused, &["ERROR", "this node knows no leader", &silent]);
+    cluster.wait_for_log(refused, &["ERROR", "this node has no leader", &silent]);
 }

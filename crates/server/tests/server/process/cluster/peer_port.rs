@@ -26,8 +26,8 @@ fn alternating_faults_are_logged_once_each() {
         ask(address, &hello(9));
     }
     let count = |words: &str| cluster.log(0).lines().filter(|line| line.contains(words)).count();
-    cluster.wait_for_log(0, &["peer refused: another cluster identity"]);
-    cluster.wait_for_log(0, &["peer refused: another version"]);
+    cluster.wait_for_log(0, &["peer refused: different cluster identity"]);
+    cluster.wait_for_log(0, &["peer refused: incompatible peer protocol"]);
     assert_eq!(count("peer refused"), 2, "{}", cluster.log(0));
 }
 
