@@ -91,7 +91,10 @@ impl Certificate {
         let end = date(self.end_unix_seconds);
         let days_left = self.days_left(now_unix_seconds);
         let ends = if self.has_ended(now_unix_seconds) { "ended" } else { "ends" };
-        format!("{ends}={end} days_left={days_left} names={}", self.names.join(","))
+        // Spaces separate the pairs, and commas separate the names.
+        let escape = |name: &String| name.replace(' ', r"\x20").replace(',', r"\x2c");
+        let names: Vec<_> = self.names.iter().map(escape).collect();
+        format!("{ends}={end} days_left={days_left} names={}", names.join(","))
     }
 }
 
@@ -118,6 +121,14 @@ mod tests {
         params.not_after = date_time_ymd(year, month, 1);
         let key = KeyPair::generate().expect("a key");
         params.self_signed(&key).expect("a certificate").der().clone()
+    }
+
+    #[test]
+    fn separators_in_names_are_escaped() {
+        let names = vec!["a b".to_owned(), "urn:c,d".to_owned()];
+        let odd = Certificate { names, ..Certificate::lasting(0, END) };
+        let text = odd.describe(0).to_string();
+        assert!(text.ends_with(r" names=a\x20b,urn:c\x2cd"), "{text}");
     }
 
     #[test]
