@@ -12,6 +12,7 @@ use crate::os::{log, memory};
 use std::fmt;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
+use ticketing_auth::visible;
 use ticketing_engine::cluster::health::status::{DISK_FAULT, NodeStatus};
 use ticketing_engine::requests::Counters;
 use ticketing_engine::requests::histogram::Histogram;
@@ -49,8 +50,8 @@ pub(crate) struct Status {
     disk_fault: Option<String>,
     /// Whether a durable single server has not synced its log since its start.
     is_unsynced: bool,
-    /// The status's `fault` lines about links to other nodes and about disks.
-    fault_lines: String,
+    /// Problems with disks and with the links to other nodes.
+    faults: Vec<String>,
     /// Status lines about the application or client that holds the most keys, if the lock table was
     /// full recently.
     most_keys_lines: String,
@@ -77,15 +78,15 @@ impl Status {
             other => (other.map(|(node, _)| node), None, false),
         };
 
-        let mut fault_lines = shared.link_faults.text();
+        let mut faults = shared.link_faults.all();
         if let Some(reason) = &disk_fault {
-            fault_lines += &format!("fault cannot write TICKETING_STATE_DIR: {reason}\n");
+            faults.push(format!("cannot write TICKETING_STATE_DIR: {reason}"));
         }
         if shared.is_disk_full.load(Ordering::Relaxed) {
-            fault_lines += &format!("fault {NO_SPACE}\n");
+            faults.push(NO_SPACE.to_owned());
         }
         for slot in node.iter().flat_map(|node| &node.failing_disks) {
-            fault_lines += &format!("fault slot {slot} cannot write its TICKETING_STATE_DIR\n");
+            faults.push(format!("slot {slot} cannot write its TICKETING_STATE_DIR"));
         }
 
         shared.update_outcomes();
@@ -114,7 +115,7 @@ impl Status {
             lease_limit: shared.lease_limit(),
             disk_fault,
             is_unsynced,
-            fault_lines,
+            faults,
             most_keys_lines: shared.most_keys.text(),
             credentials: credentials.facts(),
         }
@@ -156,8 +157,7 @@ impl Status {
 
     /// The problems that need an operator's attention, even if the server is ready.
     pub(crate) fn faults(&self) -> impl Iterator<Item = String> {
-        let lines = self.fault_lines.lines().chain(self.credentials.text.lines());
-        let faults = lines.filter_map(|line| line.strip_prefix("fault ")).map(str::to_owned);
+        let faults = self.faults.iter().chain(&self.credentials.faults).cloned();
         faults.chain(self.lease_limit_line())
     }
 
@@ -190,9 +190,7 @@ impl fmt::Display for Status {
         if let Some(node) = &self.node {
             write_role(f, node)?;
         }
-        if let Some(reason) = waiting_for {
-            writeln!(f, "waiting_for {reason}")?;
-        }
+        write_messages(f, "waiting_for", waiting_for.as_slice())?;
         if let Some(line) = self.lease_limit_line() {
             writeln!(f, "{line}")?;
         }
@@ -209,15 +207,26 @@ impl fmt::Display for Status {
         writeln!(f, "version {}", env!("CARGO_PKG_VERSION"))?;
         writeln!(f, "draining {}", self.is_draining)?;
 
-        write!(f, "{}{}{}", self.differences, self.fault_lines, self.most_keys_lines)?;
-        if let Some(warning) = self.cut_off_warning(true) {
-            writeln!(f, "warning {warning}")?;
-        }
+        write!(f, "{}", self.differences)?;
+        write_messages(f, "fault", &self.faults)?;
+        f.write_str(&self.most_keys_lines)?;
+        write_messages(f, "warning", self.cut_off_warning(true).as_slice())?;
         for (outcome, count) in self.outcomes.iter().filter(|(_, count)| *count > 0) {
             writeln!(f, "{} {count}", outcome.name())?;
         }
-        write!(f, "{}{}", self.credentials.text, self.tokens)
+
+        for line in &self.credentials.lines {
+            writeln!(f, "{line}")?;
+        }
+        write_messages(f, "fault", &self.credentials.faults)?;
+        write_messages(f, "warning", &self.credentials.warnings)?;
+        write!(f, "{}", self.tokens)
     }
+}
+
+/// Writes one line per message. Messages are escaped, because a path may contain a line break.
+fn write_messages(f: &mut fmt::Formatter<'_>, name: &str, messages: &[String]) -> fmt::Result {
+    messages.iter().try_for_each(|message| writeln!(f, "{name} {}", visible(message)))
 }
 
 fn write_role(f: &mut fmt::Formatter<'_>, node: &NodeStatus) -> fmt::Result {
@@ -245,4 +254,18 @@ fn write_members(f: &mut fmt::Formatter<'_>, node: &NodeStatus) -> fmt::Result {
         writeln!(f)?;
     }
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_fault_with_a_line_break_stays_one_fault_on_one_line() {
+        let status = Status { faults: vec!["a\nfault b".to_owned()], ..Status::default() };
+        assert_eq!(status.faults().count(), 1);
+        let text = status.to_string();
+        assert!(text.contains("\nhealthy false\n"), "{text}");
+        assert!(text.contains("\nfault a\\nfault b\n"), "{text}");
+    }
 }

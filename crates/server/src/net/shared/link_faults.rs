@@ -1,7 +1,6 @@
 //! Tracks why this node can't connect to its peers, so that the status can show it.
 
 use std::collections::BTreeMap;
-use std::fmt::Write as _;
 use std::sync::{Mutex, PoisonError};
 
 /// The connection error for each unreachable peer, keyed by slot.
@@ -17,12 +16,12 @@ impl LinkFaults {
         }
     }
 
-    /// Returns a status line for each unreachable peer.
-    pub(crate) fn text(&self) -> String {
+    /// Returns a message for each unreachable peer.
+    pub(crate) fn all(&self) -> Vec<String> {
         let faults = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        faults.iter().fold(String::new(), |mut text, (slot, reason)| {
-            let _ = writeln!(text, "fault cannot connect to slot {slot}: {reason}");
-            text
-        })
+        faults
+            .iter()
+            .map(|(slot, reason)| format!("cannot connect to slot {slot}: {reason}"))
+            .collect()
     }
 }

@@ -134,13 +134,20 @@ impl Files {
         self.overlap.iter_mut().flat_map(Overlap::update).for_each(|warning| warn!("{warning}"));
     }
 
-    /// Returns a status line for each setting, and a `fault` line for each error.
-    pub(crate) fn describe(&mut self, now_unix_seconds: u64) -> String {
-        let mut text = String::new();
-        for watched in &mut self.watched {
-            text += &watched.condition().status(now_unix_seconds);
-        }
-        text
+    /// Returns a status line for each setting.
+    pub(crate) fn describe(&mut self, now_unix_seconds: u64) -> Vec<String> {
+        self.watched
+            .iter_mut()
+            .map(|watched| watched.condition().describe(now_unix_seconds))
+            .collect()
+    }
+
+    /// The errors in the files, including expired certificates.
+    pub(crate) fn faults(&mut self, now_unix_seconds: u64) -> Vec<String> {
+        self.watched
+            .iter_mut()
+            .flat_map(|watched| watched.condition().faults(now_unix_seconds))
+            .collect()
     }
 
     /// Warnings about likely mistakes in the files.
@@ -274,18 +281,14 @@ impl Condition {
         certificate.flaw.as_ref().map(|flaw| format!("{}: {flaw}", self.setting))
     }
 
-    /// Returns the setting's status line, followed by a `fault` line for each error.
-    fn status(&self, now_unix_seconds: u64) -> String {
-        let mut text = format!("{}\n", self.describe(now_unix_seconds));
-        if let Some(fault) = &self.fault {
-            text += &format!("fault {fault}\n");
-        }
+    fn faults(&self, now_unix_seconds: u64) -> Vec<String> {
+        let mut faults: Vec<_> = self.fault.iter().cloned().collect();
         if let Facts::Certificate(certificate) = &self.facts
             && let Some(fault) = certificate.fault(now_unix_seconds)
         {
-            text += &format!("fault {}: {fault}\n", self.setting);
+            faults.push(format!("{}: {fault}", self.setting));
         }
-        text
+        faults
     }
 
     fn describe(&self, now_unix_seconds: u64) -> String {
@@ -428,7 +431,7 @@ mod tests {
         /// The value after a check, and whether a fault is shown.
         fn check(&mut self, occasion: Occasion) -> (String, bool) {
             self.files.check(occasion, 0);
-            (self.current.get().to_string(), self.files.describe(0).contains("\nfault "))
+            (self.current.get().to_string(), !self.files.faults(0).is_empty())
         }
     }
 
@@ -486,7 +489,7 @@ mod tests {
         let current = files.open("SETTING", &[file.path()], load).expect("read");
         let mut check = |occasion, now| {
             files.check(occasion, now);
-            (*current.get(), files.describe(now).contains("\nfault "))
+            (*current.get(), !files.faults(now).is_empty())
         };
         write(0, 9);
         assert_eq!(check(Request, 10), (100, true), "it has ended");
@@ -521,8 +524,8 @@ mod tests {
         let end = 40 * DAY_SECONDS;
         let facts = Facts::Certificate(Certificate::lasting(0, end));
         let mut condition = Condition::new("SETTING", facts, Vec::new());
-        assert!(!condition.status(end - 1).contains("\nfault "));
-        assert!(condition.status(end).contains("\nfault SETTING: the certificate has ended"));
+        assert!(condition.faults(end - 1).is_empty());
+        assert!(condition.faults(end)[0].starts_with("SETTING: the certificate has ended"));
         let times = (0..50 * DAY_SECONDS).step_by(3_600);
         let notices: Vec<_> = times.filter_map(|now| condition.end_notice(now)).collect();
         assert!(

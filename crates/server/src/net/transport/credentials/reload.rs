@@ -60,7 +60,9 @@ struct Condition {
 #[derive(Clone, Debug, Default)]
 pub(crate) struct CredentialFacts {
     /// Status lines in the form `name value`.
-    pub(crate) text: String,
+    pub(crate) lines: Vec<String>,
+    pub(crate) faults: Vec<String>,
+    pub(crate) warnings: Vec<String>,
     /// The name of each certificate's setting, with the certificate's expiry time.
     pub(crate) ends_unix_seconds: Vec<(&'static str, u64)>,
 }
@@ -150,9 +152,10 @@ impl CredentialStatus {
     pub(crate) fn facts(&self) -> CredentialFacts {
         let Condition { files, is_disk_hanging } = &*self.lock();
         let mut facts = files.clone();
-        facts.text.extend(self.warnings.iter().map(|warning| format!("warning {warning}\n")));
+        facts.warnings.extend_from_slice(&self.warnings);
         if *is_disk_hanging {
-            facts.text += "fault the disk with the token and certificate files does not answer\n";
+            let fault = "the disk with the token and certificate files is not responding";
+            facts.faults.push(fault.to_owned());
         }
         facts
     }
@@ -163,9 +166,13 @@ impl CredentialStatus {
     }
 
     fn update(&self, files: &mut Files, now_unix_seconds: u64) {
-        let mut text = files.describe(now_unix_seconds);
-        text.extend(files.warnings().iter().map(|warning| format!("warning {warning}\n")));
-        self.lock().files = CredentialFacts { text, ends_unix_seconds: files.ends_unix_seconds() };
+        let facts = CredentialFacts {
+            lines: files.describe(now_unix_seconds),
+            faults: files.faults(now_unix_seconds),
+            warnings: files.warnings(),
+            ends_unix_seconds: files.ends_unix_seconds(),
+        };
+        self.lock().files = facts;
     }
 
     fn lock(&self) -> MutexGuard<'_, Condition> {
@@ -211,21 +218,21 @@ mod tests {
         let current = files.open("SETTING", &[path("file").as_ref()], follow).expect("a value");
         let reload = Reload::start(files, Vec::new()).expect("a thread");
         let status = reload.status();
-        assert_eq!(status.facts().text, "SETTING tokens=1\n");
+        assert_eq!(status.facts().lines, ["SETTING tokens=1"]);
 
         // Opening a pipe without a writer takes as long as a disk that hangs.
         make_pipe(path("pipe").as_ref());
         fs::write(path("new"), path("pipe")).expect("written");
         fs::rename(path("new"), path("file")).expect("replaced");
         let running = tokio::spawn(reload.run(FAST));
-        until("a report", || status.facts().text.contains("\nfault the disk")).await;
+        until("a report", || status.facts().faults.concat().contains("the disk")).await;
         assert_eq!(*current.get(), "one");
 
         let pipe = path("pipe");
         let writer = thread::spawn(move || fs::write(pipe, "two"));
         until("the new value", || *current.get() == "two").await;
         writer.join().expect("no panic").expect("the thread has read it");
-        until("a good status", || status.facts().text == "SETTING tokens=1\n").await;
+        until("a good status", || status.facts().faults.is_empty()).await;
         running.abort();
     }
 }

@@ -80,7 +80,7 @@ impl Rig {
     fn reload(&mut self, contents: &Contents) -> bool {
         write(&self.home, contents);
         self.files.check(Occasion::Request, 0);
-        !self.files.describe(0).contains("\nfault ")
+        self.files.faults(0).is_empty()
     }
 
     fn review(&mut self) {
