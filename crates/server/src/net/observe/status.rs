@@ -80,7 +80,7 @@ impl Status {
 
         let mut faults = shared.link_faults.all();
         if let Some(reason) = &disk_fault {
-            faults.push(format!("cannot write TICKETING_STATE_DIR: {reason}"));
+            faults.push(describe_disk_fault(reason));
         }
         if shared.is_disk_full.load(Ordering::Relaxed) {
             faults.push(NO_SPACE.to_owned());
@@ -224,6 +224,12 @@ impl fmt::Display for Status {
     }
 }
 
+/// Names the setting only once, although errors from reopening the directory already begin with it.
+fn describe_disk_fault(reason: &str) -> String {
+    let reason = reason.trim_start_matches("TICKETING_STATE_DIR: ");
+    format!("cannot write TICKETING_STATE_DIR: {reason}")
+}
+
 /// Writes one line per message. Messages are escaped, because a path may contain a line break.
 fn write_messages(f: &mut fmt::Formatter<'_>, name: &str, messages: &[String]) -> fmt::Result {
     messages.iter().try_for_each(|message| writeln!(f, "{name} {}", visible(message)))
@@ -259,6 +265,14 @@ fn write_members(f: &mut fmt::Formatter<'_>, node: &NodeStatus) -> fmt::Result {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::storage::directory::StateError;
+
+    #[test]
+    fn a_disk_fault_names_the_setting_once() {
+        let error = StateError::Io("state".into(), std::io::Error::other("broken"));
+        let fault = describe_disk_fault(&error.to_string());
+        assert!(fault.starts_with("cannot write TICKETING_STATE_DIR: state: broken"), "{fault}");
+    }
 
     #[test]
     fn a_fault_with_a_line_break_stays_one_fault_on_one_line() {
