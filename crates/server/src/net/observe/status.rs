@@ -64,7 +64,9 @@ impl Status {
         let mut memory = memory::usage();
         let log = shared.cluster(|engine, now| {
             memory.left_for_locks_bytes = engine.own_room_bytes();
-            (engine.status(now), engine.is_single())
+            let mut node = engine.status(now);
+            node.disk_fault = node.disk_fault.as_deref().map(without_setting);
+            (node, engine.is_single())
         });
         let syncs = log.as_ref().and_then(|(node, _)| node.syncs);
         let (key_count, grant_count, waiter_count) = match &log {
@@ -80,7 +82,7 @@ impl Status {
 
         let mut faults = shared.link_faults.all();
         if let Some(reason) = &disk_fault {
-            faults.push(describe_disk_fault(reason));
+            faults.push(format!("cannot write TICKETING_STATE_DIR: {reason}"));
         }
         if shared.is_disk_full.load(Ordering::Relaxed) {
             faults.push(NO_SPACE.to_owned());
@@ -224,10 +226,9 @@ impl fmt::Display for Status {
     }
 }
 
-/// Names the setting only once, although errors from reopening the directory already begin with it.
-fn describe_disk_fault(reason: &str) -> String {
-    let reason = reason.trim_start_matches("TICKETING_STATE_DIR: ");
-    format!("cannot write TICKETING_STATE_DIR: {reason}")
+/// Removes the setting's name from the start of a disk error, because the status adds it again.
+fn without_setting(reason: &str) -> String {
+    reason.trim_start_matches("TICKETING_STATE_DIR: ").to_owned()
 }
 
 /// Writes one line per message. Messages are escaped, because a path may contain a line break.
@@ -270,8 +271,8 @@ mod tests {
     #[test]
     fn a_disk_fault_names_the_setting_once() {
         let error = StateError::Io("state".into(), std::io::Error::other("broken"));
-        let fault = describe_disk_fault(&error.to_string());
-        assert!(fault.starts_with("cannot write TICKETING_STATE_DIR: state: broken"), "{fault}");
+        let fault = without_setting(&error.to_string());
+        assert!(fault.starts_with("state: broken"), "{fault}");
     }
 
     #[test]
