@@ -192,9 +192,7 @@ fn wait_healthy(cluster: &Cluster, slot: usize) -> Result<(), String> {
 /// The other nodes would go on granting whenever they lead.
 fn refuse_drain(cluster: &Cluster, slot: usize) -> Result<(), String> {
     match cluster.run(slot, &["drain"]) {
-        Err(ended) if ended.contains("the drain has not begun, because it needs an upgrade") => {
-            Ok(())
-        }
+        Err(ended) if ended.contains("because it needs an upgrade") => Ok(()),
         other => Err(format!("a drain beside nodes of the release was not refused: {other:?}")),
     }
 }

@@ -28,13 +28,15 @@ pub enum StartError {
     #[error(transparent)]
     Listen(ListenError),
     /// The operating system provides no random bytes.
-    #[error("the operating system provides no random bytes; check that getrandom(2) is allowed")]
+    #[error(
+        "cannot get random bytes from the operating system; check that getrandom(2) is allowed"
+    )]
     Random,
     /// The state directory cannot be used.
     #[error(transparent)]
     State(StateError),
     /// A thread could not be spawned.
-    #[error("cannot start a thread: {0}; raise the limit of processes")]
+    #[error("cannot start a thread: {0}; raise the process limit")]
     Thread(io::Error),
     /// A certificate cannot be used. This variant is no longer returned.
     #[deprecated(note = "a start fails with `StartError::Credentials`")]

@@ -62,7 +62,7 @@ const assertVerdict = async (title, text = /./) => {
 
 test("an idle single server has no nodes and no lines", async () => {
   await shows(page.getByRole("banner"), "Single server");
-  await shows(page.getByRole("paragraph"), "No request waits.");
+  await shows(page.getByRole("paragraph"), "No requests are waiting.");
   assert.equal(await card(page, "Nodes").count(), 0);
 });
 
@@ -89,8 +89,8 @@ const STANDBYS = { standbys: 3, longest_lines: [STANDBY_LINE], oldest_holders: [
 const afterQuiet = (count, changes) => [...samples(NO_GRANTS), ...Array(count).fill(sample({ ...NO_GRANTS, ...changes }))];
 const SLOW_GRANT = { grants: 1, wait_median_seconds: 9, wait_p99_seconds: 9 };
 for (const [name, changes, title, text] of [
-  ["no samples", { samples: [] }, "All is well", /No lock was granted lately/],
-  ["no grants", { samples: samples(NO_GRANTS) }, "All is well", /No lock was granted lately/],
+  ["no samples", { samples: [] }, "All is well", /No locks were granted recently/],
+  ["no grants", { samples: samples(NO_GRANTS) }, "All is well", /No locks were granted recently/],
   ["a few accidents", { samples: [...samples(), sample({ timeouts: 9, expiries: 9, wait_p99_seconds: 9 })] }, "All is well"],
   ["old refusals", { samples: [sample({ refusals: 9 }), ...samples()] }, "All is well"],
   ["immediate tries", { samples: samples({ timeouts: 200, waiters: 0 }) }, "All is well"],
@@ -100,11 +100,11 @@ for (const [name, changes, title, text] of [
   ["immediate tries beside standbys", { ...STANDBYS, samples: samples({ timeouts: 200 }) }, "All is well"],
   ["a standby takes over", { samples: afterQuiet(1, SLOW_GRANT) }, "All is well"],
   ["a slow line beside standbys", { ...STANDBYS, samples: afterQuiet(3, SLOW_GRANT) }, "Waits are long"],
-  ["timeouts beside standbys", { ...STANDBYS, samples: afterQuiet(4, { timeouts: 1, waiters: 4 }) }, "Acquires time out"],
+  ["timeouts beside standbys", { ...STANDBYS, samples: afterQuiet(4, { timeouts: 1, waiters: 4 }) }, "Acquires are timing out"],
   [
     "a stuck key beside standbys",
     { ...STANDBYS, oldest_holders: [line({ held_ms: 10_000 })] },
-    "A holder keeps others waiting",
+    "A holder is blocking others",
     /order-1/,
   ],
   ["a fresh certificate", { certificates: [certificate(8 * 86_400)] }, "All is well"],
@@ -113,27 +113,22 @@ for (const [name, changes, title, text] of [
   ["a drain", { draining: true, faults: ["full"] }, "Draining", /drain --cancel/],
   ["a stall", { samples: samples({ ...NO_GRANTS, is_stalled: true }) }, "The leader is stalled", /disks/],
   ["a slow commit", { samples: [...samples(), sample({ ...NO_GRANTS, is_stalled: true })] }, "All is well"],
-  ["no client", { samples: samples({ ...NO_GRANTS, misses_clients: true }) }, "Clients do not reach the leader", /here/],
-  ["a cut-off client beside grants", { cut_off: 'the client "<b>"' }, "A client does not reach the leader", /The client "<b>"/],
+  ["no client", { samples: samples({ ...NO_GRANTS, misses_clients: true }) }, "Clients cannot reach the leader", /here/],
+  ["a cut-off client beside grants", { cut_off: 'the client "<b>"' }, "A client cannot reach the leader", /The client "<b>"/],
   ["only failed logins", LOCKED_OUT, "Clients are locked out", /tokens/],
   ["failed logins beside a client", { ...LOCKED_OUT, connections: 1 }, "All is well"],
   ["a fault", { faults: ["no <b>space"] }, "The server reports a fault", /No <b>space/],
   ["a learner", { cluster: cluster("learner") }, "A node is joining", /Slot 2/],
-  ["lag", { cluster: cluster("follower", 1000) }, "A node lags behind", /Slot 2 is 1,000 entries/],
-  ["refusals", { samples: samples({ refusals: 1 }) }, "Requests are refused", /30 refusals in the last 30 s/],
-  [
-    "a slow holder",
-    { longest_lines: [line({ held_ms: 10_000 })] },
-    "A holder keeps others waiting",
-    /order-1.* 10 s.* 3 waiters/,
-  ],
-  ["timeouts", { samples: samples({ timeouts: 10 }) }, "Acquires time out", /300 of 3,300/],
+  ["lag", { cluster: cluster("follower", 1000) }, "A node is lagging", /Slot 2 is 1,000 entries/],
+  ["refusals", { samples: samples({ refusals: 1 }) }, "Requests are being refused", /30 refusals in the last 30 s/],
+  ["a slow holder", { longest_lines: [line({ held_ms: 10_000 })] }, "A holder is blocking others", /order-1.* 10 s.* 3 waiters/],
+  ["timeouts", { samples: samples({ timeouts: 10 }) }, "Acquires are timing out", /300 of 3,300/],
   ["slow grants", { samples: samples({ wait_p99_seconds: 2 }), longest_lines: [line()] }, "Waits are long", /2 s.*order-1/],
-  ["expiries", { samples: samples({ expiries: 2 }) }, "Leases expire", /60 leases/],
-  ["little memory", { memory: { ...MEMORY, left_for_locks_bytes: 5e6 } }, "Memory is short", /5 MB/],
-  ["an old certificate", { certificates: [certificate(7200)] }, "A certificate ends soon", /PEER_TLS_CERT ends in 2 h/],
-  ["a dead certificate", { certificates: [certificate(-60)] }, "A certificate has ended", /1 min ago/],
-  ["other fields", { samples: undefined }, "The answer cannot be read", /Reload/],
+  ["expiries", { samples: samples({ expiries: 2 }) }, "Leases are expiring", /60 leases/],
+  ["little memory", { memory: { ...MEMORY, left_for_locks_bytes: 5e6 } }, "Memory is low", /5 MB/],
+  ["an old certificate", { certificates: [certificate(7200)] }, "A certificate expires soon", /PEER_TLS_CERT expires in 2 h/],
+  ["a dead certificate", { certificates: [certificate(-60)] }, "A certificate has expired", /1 min ago/],
+  ["other fields", { samples: undefined }, "The response cannot be read", /Reload/],
 ]) {
   test(`${name}: ${title}`, async () => {
     await answer(changes);
@@ -142,13 +137,13 @@ for (const [name, changes, title, text] of [
 }
 
 for (const [name, responder, text] of [
-  ["hangs", () => page.evaluate(() => window.deadline.abort()), /No answer came within 4 s/],
+  ["hangs", () => page.evaluate(() => window.deadline.abort()), /No response within 4 s/],
   ["is refused", (route) => route.fulfill({ status: 503 }), /HTTP status 503/],
   ["gets a proxy's login", (route) => route.fulfill({ body: "<html>" }), /not JSON/],
 ]) {
   test(`a request that ${name} is reported until the next answer`, async () => {
     await poll(responder);
-    await assertVerdict("The server does not answer", text);
+    await assertVerdict("The server is not responding", text);
     assert.equal(await page.locator(".stale").count(), 1);
     await answer();
     await assertVerdict("All is well");
@@ -186,7 +181,7 @@ test("a screen reader hears new verdicts, but no new figures", async () => {
     return texts;
   });
   for (const refusals of [0, 1, 2, 3, 0, 0]) await answer({ samples: samples({ refusals }) });
-  assert.deepEqual(await heard.jsonValue(), ["Requests are refused", "All is well"]);
+  assert.deepEqual(await heard.jsonValue(), ["Requests are being refused", "All is well"]);
 });
 
 test("the keyboard pauses and resumes, and the focus survives updates", async () => {

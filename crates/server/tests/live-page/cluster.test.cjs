@@ -53,7 +53,7 @@ test("the page of a busy cluster", { timeout: TEST_MS }, async (t) => {
   await t.test("under another host name, the browser gets no keys and no holders", async () => {
     await page.goto(cluster.nodes[0].url.replace("127.0.0.1", FOREIGN_HOST));
     await shows(rows("Longest lines"), "name hidden");
-    await shows(page.getByRole("paragraph"), "named only over loopback");
+    await shows(page.getByRole("paragraph"), "only shown on localhost");
     const answer = await page.evaluate(async () => (await fetch("live.json")).text());
     assert.match(answer, /"longest_lines"/);
     assert.doesNotMatch(answer + (await page.content()), /secret|"client":\s*"/);
@@ -69,7 +69,7 @@ test("the page of a busy cluster", { timeout: TEST_MS }, async (t) => {
   await page.goto(watched.url);
 
   await t.test("a drain that was begun on another node is shown until it is cancelled", async () => {
-    const cancelled = assert.rejects(other.run("drain"), /was cancelled|opposite order/);
+    const cancelled = assert.rejects(other.run("drain"), /was cancelled|at the same time/);
     await showsVerdict(page, "Draining");
     await shows(card(page, "Last events"), "a drain has begun");
     await watched.run("drain", "--cancel");
@@ -86,7 +86,7 @@ test("the page of a busy cluster", { timeout: TEST_MS }, async (t) => {
   await t.test("a killed leader is missing, and another node leads", async () => {
     await cluster.nodes[leader].kill();
     await showsVerdict(page, "A node is missing");
-    await shows(card(page, "Verdict"), `Slot ${leader} is silent`);
+    await shows(card(page, "Verdict"), `Slot ${leader} is not responding`);
     await shows(rows("Nodes"), new RegExp(`${leader}\\s+missing`));
     await shows(rows("Nodes"), new RegExp(`^\\s*(?!${leader})\\d[^]*leader`));
     await shows(card(page, "Last events"), new RegExp(`slot (?!${leader})\\d`));
@@ -100,7 +100,7 @@ test("the page of a busy cluster", { timeout: TEST_MS }, async (t) => {
 
   await t.test("a killed server leaves its last figures, with their age", async () => {
     await watched.kill();
-    await showsVerdict(page, "The server does not answer");
+    await showsVerdict(page, "The server is not responding");
     await shows(card(page, "Verdict"), /The connection failed.* The figures below are .* old/);
     await shows(rows("Oldest holders"), LONG_KEY);
   });

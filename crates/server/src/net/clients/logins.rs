@@ -17,8 +17,8 @@ pub(crate) async fn review(acceptor: Arc<ClientAcceptor>) {
             let application = client.application();
             let whose = application.map(|name| format!("application {name}: ")).unwrap_or_default();
             let reason = format_args!(
-                "{whose}its token was removed, and TICKETING_REMOVED_TOKEN_GRACE is over; give the \
-                 client a current token"
+                "{whose}its token was removed, and TICKETING_REMOVED_TOKEN_GRACE has elapsed; give \
+                 the client a current token"
             );
             shared.outcomes.refuse(Outcome::EndedTokenRemoved, client.address, &reason);
         }

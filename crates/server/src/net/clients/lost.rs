@@ -150,8 +150,8 @@ fn make_room(shared: &Shared, application: Option<&Rights>, holds: &[Hold]) {
     let name = application.map(Rights::name);
     let whose = name.map(|name| format!("application {name}: ")).unwrap_or_default();
     let reason = format_args!(
-        "{whose}it is silent while a long hold is overdue and new connections are refused; look \
-         for a NAT, firewall or proxy that forgets connections"
+        "{whose}the client is silent and overdue to renew a long hold, so it was dropped to make \
+         room for new connections; look for a NAT, firewall or proxy that drops idle connections"
     );
     for lost in choose(&holds, &shared.heard(name)) {
         if shared.end_silent(&lost) {

@@ -93,9 +93,9 @@ impl Admin {
                 Some(()) = removals.recv() => {
                     let restored = self.restore();
                     match &restored {
-                        Ok(()) => info!("the admin socket was removed, and is made again"),
+                        Ok(()) => info!("the admin socket was removed, and has been recreated"),
                         Err(_) if has_warned => {}
-                        Err(error) => warn!(%error, "the admin socket was removed; trying again"),
+                        Err(error) => warn!(%error, "cannot recreate the admin socket; retrying"),
                     }
                     has_warned = restored.is_err();
                     continue;
@@ -114,7 +114,7 @@ impl Admin {
                     });
                 }
                 Err(error) => {
-                    warn!(%error, "cannot accept on the admin socket; trying again");
+                    warn!(%error, "cannot accept connections on the admin socket; trying again");
                     tokio::time::sleep(ACCEPT_PAUSE).await;
                 }
             }
@@ -149,7 +149,7 @@ fn watch_for_removal(path: PathBuf) -> mpsc::Receiver<()> {
         }
     };
     if let Err(error) = thread::Builder::new().name("admin socket".into()).spawn(watch) {
-        warn!(%error, "cannot start a thread, so the admin socket is not made again if removed");
+        warn!(%error, "cannot start a thread, so a removed admin socket will not be recreated");
     }
     removals
 }

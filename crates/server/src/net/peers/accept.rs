@@ -52,7 +52,7 @@ async fn accept_one(
 ) {
     let authenticated = tokio::select! {
         authenticated = authenticate(&peers, stream, &mut place) => authenticated,
-        _ = displaced => return debug!(%address, "peer handshake displaced by a newer one"),
+        _ = displaced => return debug!(%address, "peer handshake dropped for a newer one"),
     };
 
     match authenticated {

@@ -146,7 +146,7 @@ async fn wait_for_end(mut reader: ReadHalf<Box<dyn PeerStream>>) -> io::Error {
     let mut byte = [0];
     match reader.read(&mut byte).await {
         Ok(0) => io::ErrorKind::UnexpectedEof.into(),
-        Ok(_) => io::Error::new(io::ErrorKind::InvalidData, "unexpected data from the acceptor"),
+        Ok(_) => io::Error::new(io::ErrorKind::InvalidData, "unexpected data from the peer"),
         Err(error) => error,
     }
 }

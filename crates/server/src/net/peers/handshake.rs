@@ -45,9 +45,9 @@ impl fmt::Display for Refusal {
                  TICKETING_PEER_TLS_CERT is set on all nodes or on none)",
             ),
             Self::Io(error) => error.fmt(f),
-            Self::Proof => {
-                f.write_str("the peer did not prove its token (compare TICKETING_PEER_TOKEN)")
-            }
+            Self::Proof => f.write_str(
+                "the peer failed to authenticate (compare TICKETING_PEER_TOKEN on both nodes)",
+            ),
             Self::Verdict(verdict) => verdict.fmt(f),
         }
     }
@@ -166,6 +166,6 @@ fn nonce() -> io::Result<[u8; 32]> {
     let mut nonce = [0; 32];
     SystemRandom::new()
         .fill(&mut nonce)
-        .map_err(|_| io::Error::other("the operating system provides no random bytes"))?;
+        .map_err(|_| io::Error::other("cannot get random bytes from the operating system"))?;
     Ok(nonce)
 }

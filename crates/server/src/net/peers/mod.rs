@@ -162,9 +162,11 @@ async fn report(peers: Arc<Peers>) {
             match (status.old_leases, was_waiting) {
                 (Some(leases), false) if leases.is_foreign() => warn!("waiting for {leases}"),
                 (Some(leases), false) => {
-                    warn!("beginning again; waiting for {leases}")
+                    warn!(
+                        "the cluster has lost its locks and is starting over; waiting for {leases}"
+                    );
                 }
-                (None, true) => info!("the old leases are over"),
+                (None, true) => info!("the old leases have expired"),
                 _ => {}
             }
             was_waiting = status.old_leases.is_some();
@@ -174,7 +176,7 @@ async fn report(peers: Arc<Peers>) {
                     reason,
                     "cannot write TICKETING_STATE_DIR; this node does not count towards a majority"
                 ),
-                (None, true) => info!("TICKETING_STATE_DIR can be written again"),
+                (None, true) => info!("TICKETING_STATE_DIR is writable again"),
                 _ => {}
             }
             was_disk_failing = status.disk_fault.is_some();
@@ -216,7 +218,7 @@ fn describe(status: &NodeStatus) -> String {
             if !status.outdated.is_empty() {
                 let _ = write!(
                     line,
-                    "; an old version runs in {}, and the cluster admits none since its upgrade; \
+                    "; an old version runs in {}, which the upgraded cluster no longer accepts; \
                      upgrade that node",
                     Slots(&status.outdated)
                 );
@@ -225,8 +227,9 @@ fn describe(status: &NodeStatus) -> String {
                 let slots: Vec<_> = status.differing.iter().map(|node| node.slot()).collect();
                 let _ = write!(
                     line,
-                    "; another state in {}, by a defect or by broken memory; a node stops by \
-                     itself once a majority agrees on another state than its own",
+                    "; the lock state differs in {}, because of a bug or faulty memory; a node \
+                     will stop automatically if a majority agrees on a state that differs from its \
+                     own",
                     Slots(&slots)
                 );
             }

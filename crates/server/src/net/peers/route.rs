@@ -52,8 +52,7 @@ impl Route {
         };
         timeout(self.lookup_time_max, found).await.map_err(|_| {
             let seconds = self.lookup_time_max.as_secs();
-            let text =
-                format!("the lookup of its name took over {seconds} s; check the name servers");
+            let text = format!("the DNS lookup took more than {seconds} s; check the DNS servers");
             io::Error::new(ErrorKind::TimedOut, text)
         })?
     }
@@ -90,7 +89,7 @@ fn summary(mut failures: Vec<(SocketAddr, io::Error)>) -> io::Error {
     failures.sort_by_key(|(address, _)| *address);
     let named = |(address, error): &(SocketAddr, io::Error)| format!("{address}: {error}");
     match failures.len() {
-        0 => io::Error::other("its name has no address"),
+        0 => io::Error::other("the DNS lookup returned no addresses"),
         1 => failures.remove(0).1,
         _ => io::Error::other(failures.iter().map(named).collect::<Vec<_>>().join("; ")),
     }
@@ -155,7 +154,7 @@ mod tests {
         let mut route = Route { resolver, lookup_time_max: Duration::ZERO, ..Route::new("peer:1") };
         for _ in 0..3 {
             let error = route.look_up().await.expect_err("no answer");
-            assert!(error.to_string().starts_with("the lookup of its name"), "{error}");
+            assert!(error.to_string().starts_with("the DNS lookup"), "{error}");
         }
         route.lookup_time_max = LOOKUP_TIME_MAX;
         for (port, lookup_count) in [(1, 1), (2, 2)] {

@@ -93,7 +93,7 @@ pub(super) async fn receive(
     // that that process is alive.
     let own = peers.shared.cluster(|engine, _| engine.member()).flatten();
     if own != Some(assembly.addressee()) {
-        return Err(io::Error::other("the snapshot is for another process of this slot"));
+        return Err(io::Error::other("the snapshot is for another process in this slot"));
     }
 
     let size = assembly.missing();

@@ -20,7 +20,7 @@ use tokio::sync::oneshot;
 use tokio::time::{self, Instant};
 use tracing::{error, info, warn};
 
-pub(crate) const NO_ANSWER: &str = "the disk does not answer";
+pub(crate) const NO_ANSWER: &str = "the disk is not responding";
 
 type Job = Box<dyn FnOnce(&StateDir) + Send>;
 
@@ -66,7 +66,7 @@ impl Disk {
                 recorded = wanted;
                 shared.set_durability(Durability::Written(wanted));
                 if std::mem::take(&mut is_failing) {
-                    info!("TICKETING_STATE_DIR can be written again");
+                    info!("TICKETING_STATE_DIR is writable again");
                 }
             }
 
@@ -118,11 +118,14 @@ impl Disk {
         let locks = stopped.table.grant_count();
         let written = self.run(move |state| state.write_stopped(&stopped));
         let reason = match time::timeout_at(until, written).await {
-            Ok(Ok(())) => return info!(locks, "locks recorded for the next start"),
+            Ok(Ok(())) => return info!(locks, "locks saved for the next start"),
             Ok(Err(error)) => error.to_string(),
             Err(_) => NO_ANSWER.to_owned(),
         };
-        warn!(locks, reason, "locks not recorded; the next start waits as after a crash");
+        warn!(
+            locks,
+            reason, "locks not recorded; the next start may have to wait for old leases to expire"
+        );
     }
 
     /// Runs a job on the thread, after all earlier ones.
@@ -157,6 +160,10 @@ pub(crate) async fn in_time<T>(
 pub(crate) fn fail(shared: &Shared, is_failing: &mut bool, reason: &str) {
     shared.set_durability(Durability::Failing);
     if !std::mem::replace(is_failing, true) {
-        error!(reason, "cannot write TICKETING_STATE_DIR; longer leases are refused");
+        error!(
+            reason,
+            "cannot write TICKETING_STATE_DIR; requests that need a disk write, such as \
+             for a longer lease, will be refused"
+        );
     }
 }

@@ -142,7 +142,7 @@ fn write_jobs<F: Files>(mut store: Store<F>, shared: &Shared, last: &Receiver<La
 
         let result = store.run(&job).map_err(|error| error.to_string());
         if result == Ok(Outcome::Moved) {
-            warn!("TICKETING_STATE_DIR was emptied or replaced; its files are written again");
+            warn!("TICKETING_STATE_DIR was emptied or replaced; rewriting its files");
         }
         done = Some((job, result));
     }

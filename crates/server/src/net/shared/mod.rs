@@ -43,7 +43,8 @@ use ticketing_wire_codec::Token;
 
 /// The message for the log and the status while [`Shared::is_disk_full`] is set.
 pub(crate) const NO_SPACE: &str = "no space in TICKETING_STATE_DIR for the locks that are held; \
-    free some space outside that directory, or the next restart waits as after a crash";
+     free some space outside that directory, or the next start may have to wait for old leases to \
+     expire";
 
 /// The engine, shared by all tasks.
 pub(crate) struct Shared {

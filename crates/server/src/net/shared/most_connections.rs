@@ -39,7 +39,7 @@ impl fmt::Display for MostConnections {
         let Self { host, name, count } = self;
         match name {
             Some(name) => write!(f, "the client {name:?} at {host} has the most ({count})"),
-            None => write!(f, "clients without a name at {host} have the most ({count})"),
+            None => write!(f, "unnamed clients at {host} have the most ({count})"),
         }
     }
 }

@@ -103,10 +103,10 @@ impl Outcome {
             Self::EndedUnreadReplies => "connections ended: replies were not read",
             Self::EndedFrameTime => "connections ended: a request was not completed",
             Self::EndedMemory => "connections ended for lack of memory",
-            Self::EndedSilent => "connections ended: silent, while others were refused",
+            Self::EndedSilent => "connections ended: unresponsive, and their places were needed",
             Self::EndedViolation => "connections ended: the protocol was violated",
             Self::EndedTokenRemoved => "connections ended: their token was removed",
-            Self::ForeignKey => "requests refused: the key is not the application's",
+            Self::ForeignKey => "requests refused: the application may not use the key",
             Self::HandshakeAccepted | Self::HandshakeDisconnected => return None,
             Self::HandshakeApplication => "connections refused at an application's limit",
             Self::HandshakeCertificate => "connections failed: the certificate was not accepted",
@@ -114,7 +114,7 @@ impl Outcome {
             Self::HandshakeMemory => "connections refused for lack of memory",
             Self::HandshakeTime => "connections refused: the handshake took too long",
             Self::HandshakeTls => "connections refused: the TLS handshake failed",
-            Self::HandshakeToken => "connections refused: wrong token",
+            Self::HandshakeToken => "connections refused: wrong token, fingerprint or TLS setting",
             Self::HandshakeTooMany => "connections refused at TICKETING_MAX_CONNECTIONS",
         })
     }
@@ -273,8 +273,8 @@ impl Shared {
         let ForeignKeys { count, last, key } = self.lock().engine.foreign_keys().clone();
         if let Some((session, rights)) = last {
             let reason = format!(
-                "application {} may not use the key {}; correct the key, or give the application \
-                 its prefix in TICKETING_RIGHTS_FILE",
+                "application {} may not use the key {}; correct the key, or add a matching prefix \
+                 for the application in TICKETING_RIGHTS_FILE",
                 rights.name(),
                 visible(key)
             );

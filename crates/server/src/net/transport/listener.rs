@@ -26,11 +26,15 @@ impl ListenError {
     fn remedy(&self) -> &'static str {
         match self.error.kind() {
             io::ErrorKind::AddrInUse => {
-                "another process uses this address; if this server replaces it, stop it first, and \
-                 otherwise use another port"
+                "another process is using this address; stop it first if this server replaces it, \
+                 or else use a different port"
             }
-            io::ErrorKind::AddrNotAvailable => "no network interface has it; check the address",
-            io::ErrorKind::PermissionDenied => "use a port from 1024 up, or grant the permission",
+            io::ErrorKind::AddrNotAvailable => {
+                "no network interface has this address; use one of this machine's addresses"
+            }
+            io::ErrorKind::PermissionDenied => {
+                "use port 1024 or higher, or give the server permission to bind this port"
+            }
             _ => "check the address",
         }
     }

@@ -147,7 +147,7 @@ fn without_the_setting_a_log_is_refused_and_stays_untouched() {
     let server = home.start(DURABLE);
     let token = take(&server, "k", 250);
     let checked = home.run(&["check"]);
-    assert!(checked.status.success() && checked.errors.contains("only after a graceful stop"));
+    assert!(checked.status.success() && checked.errors.contains("stop that server gracefully"));
     server.kill();
     let before = home.contents();
     for command in [PLAIN, &["check"]] {
@@ -329,7 +329,7 @@ fn a_server_ends_if_another_has_begun_in_the_place_of_its_directory() {
         });
         let token = take(&second, "k", 250);
         assert_eq!(first.wait().code(), Some(3));
-        home.wait_for_log("another server runs in the new one");
+        home.wait_for_log("another server is running in the new one");
         second.stop();
         pass_on(&home.start(setting), "k", token);
     }
@@ -388,7 +388,7 @@ fn while_the_disk_fails_new_requests_are_refused_and_admitted_ones_wait() {
 
     server.limit("--fsize=unlimited:");
     assert!(matches!(admitted.receive(), Reply::Granted { .. }));
-    home.wait_for_log("can be written again");
+    home.wait_for_log("is writable again");
     pass_on(&server, "k", token);
 }
 

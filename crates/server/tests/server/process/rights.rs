@@ -117,7 +117,7 @@ fn an_application_at_its_limit_leaves_connections_for_others() {
     let rig = Rig::new(None, &[]);
     let (first, _second) = (rig.client(SHOP), rig.client(SHOP));
     assert_eq!((rig.verdict(Some(SHOP)), rig.verdict(Some(BANK))), (None, Some(VERDICT_ACCEPTED)));
-    rig.wait_for_log("application shop has its 2 connections");
+    rig.wait_for_log("application shop has reached its limit of 2 connections");
     drop(first);
     eventually("there is room again", || rig.verdict(Some(SHOP)) == Some(VERDICT_ACCEPTED));
 }
@@ -149,7 +149,7 @@ fn a_hold_outlasts_forgotten_connections(token: &str, more: &[&str]) {
     forgotten.iter_mut().for_each(Client::expect_end);
     let _second = reconnect();
     assert_eq!(rig.verdict(Some(token)), None, "the limit still holds");
-    rig.wait_for_log("it is silent while a long hold is overdue");
+    rig.wait_for_log("overdue to renew a long hold");
 }
 
 #[test]
@@ -229,10 +229,10 @@ fn a_token_in_both_files_is_warned_of_and_its_deletion_widens_no_connection() {
     assert!(is_refused(&mut shop, &release(9, held, "bank/a")));
 
     assert!(warnings.0.contains(both) && warnings.1.contains(both), "{warnings:?}");
-    let fallen = "TICKETING_TOKEN_FILE:1: this token has left application shop";
+    let fallen = "TICKETING_TOKEN_FILE:1: this token was removed from application shop";
     [both, fallen].into_iter().for_each(|warning| rig.wait_for_log(warning));
     rig.wait_for_status(&format!("\nwarning {fallen}"));
-    assert!(rig.check().contains("application shop has no token, but may use every key"));
+    assert!(rig.check().contains("application shop has no token, but can still use every key"));
     rig.replace("rights", OF_BANK);
     rig.replace("tokens", OPERATOR);
     eventually("all is well", || !rig.admin(&["status"]).contains("warning"));
@@ -289,7 +289,7 @@ fn connections_are_counted_by_application_and_by_the_place_of_their_token() {
 
 #[test]
 fn a_faulty_rights_file_stops_the_start_and_the_check() {
-    for (path, cause) in [("/dev/null", "has no application"), ("/dev/zero", "larger than")] {
+    for (path, cause) in [("/dev/null", "defines no applications"), ("/dev/zero", "larger than")] {
         let environment = [("TICKETING_RIGHTS_FILE", path)];
         let checked = run(&["check"], &[("TICKETING_RIGHTS_FILE", path.into())]);
         for ended in [fail(&environment), checked] {

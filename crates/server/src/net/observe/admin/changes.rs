@@ -23,12 +23,12 @@ pub(super) async fn set_draining(
         let old = engine.slots_without_drain();
         if engine.member().is_none() {
             Some(
-                "this node has not joined the cluster yet, so nothing has changed; ask another"
+                "this node has not joined the cluster yet, so nothing has changed; try another node"
                     .into(),
             )
         } else if is_on && !old.is_empty() {
             Some(format!(
-                "the drain has not begun, because it needs {}",
+                "the drain has not started, because it needs {}",
                 DrainWait::OldRelease(old)
             ))
         } else {
@@ -45,7 +45,7 @@ pub(super) async fn set_draining(
         if is_awaited && !keep_waiting(operator).await {
             is_awaited = false;
             if shared.cluster(|engine, _| engine.abandon_drain_request(is_on)) == Some(true) {
-                info!("an operator has interrupted `drain` before the drain began");
+                info!("an operator interrupted `drain` before the drain started");
             }
         }
         sleep(ADMIN_POLL_PAUSE).await;
@@ -71,18 +71,18 @@ fn is_confirmed(shared: &Shared, is_on: bool) -> Result<bool, String> {
     match outcome.unwrap_or(Some(DrainOutcome::Confirmed)) {
         None => Ok(false),
         Some(DrainOutcome::Confirmed) => Ok(true),
-        Some(DrainOutcome::Overtaken) => {
-            Err("another operator has given the opposite order at the \
-             same time; `ticketing-server status` shows whether the cluster is draining"
-                .into())
-        }
+        Some(DrainOutcome::Overtaken) => Err(
+            "another operator started or cancelled a drain at the same time; `ticketing-server \
+                 status` shows whether the cluster is draining"
+                .into(),
+        ),
         Some(DrainOutcome::Unconfirmed) => Err(format!(
-            "a majority of the nodes has not confirmed the order within {seconds} s, but it may \
+            "a majority of the nodes has not confirmed the request within {seconds} s, but it may \
              still take effect; run `drain` or `drain --cancel` on a node that is ready"
         )),
         Some(DrainOutcome::Unreached) => Err(format!(
-            "this node has not reached a leader and a majority within {seconds} s, so nothing has \
-             changed; ask another node, or see `ticketing-server status` for the cause"
+            "this node could not reach a leader and a majority within {seconds} s, so nothing has \
+             changed; try another node, or see `ticketing-server status` for the cause"
         )),
     }
 }
@@ -110,7 +110,7 @@ pub(super) fn drain_progress(shared: &Shared) -> DrainLine {
         ))
     } else if !possible_leases_left.is_zero() && !shared.records_leases() {
         Some(format!(
-            "the leases that an earlier process may have granted, {:.0} s; without \
+            "the leases that a previous run may have granted, {:.0} s; without \
              TICKETING_STATE_DIR, this server knows nothing about them",
             possible_leases_left.as_secs_f64().ceil()
         ))
@@ -123,7 +123,9 @@ pub(super) fn drain_progress(shared: &Shared) -> DrainLine {
 /// Hands the leadership over if this node has it, and waits until another node leads.
 pub(super) async fn step_down(shared: &Shared) -> Result<LeaderLine, String> {
     let begun = shared.cluster(|engine, now| (!engine.is_single()).then(|| engine.step_down(now)));
-    let has_led = begun.flatten().ok_or("this is a single server, so no other one can lead")?;
+    let has_led = begun
+        .flatten()
+        .ok_or("this is a single server, so there is no other node to take over as leader")?;
     if has_led {
         info!("an operator has asked this node to step down");
     }
@@ -145,10 +147,10 @@ pub(super) async fn step_down(shared: &Shared) -> Result<LeaderLine, String> {
     match timeout(STEP_DOWN_TIME_MAX, leader).await {
         Ok((leader_slot, own)) if leader_slot != own => Ok(LeaderLine { leader_slot, has_led }),
         Ok(_) => Err(format!(
-            "no other node has taken over within {} s, so this one still leads and serves; check \
-             that `status` is healthy, and try again",
+            "no other node took over within {} s, so this one is still the leader; check that \
+             `status` is healthy, and try again",
             HAND_OVER_TIME_MAX.as_secs()
         )),
-        Err(_) => Err("this node knows no leader; `ticketing-server status` says why".into()),
+        Err(_) => Err("this node has no leader; run `ticketing-server status` to see why".into()),
     }
 }

@@ -80,7 +80,7 @@ pub(super) async fn answer(
         }
         Some(Request::Keys(_) | Request::Queue(_)) if !knows_locks(shared) => {
             Err("this node has not joined the cluster yet, so it does not know who holds which \
-                 locks; ask another one"
+                 locks; try another node"
                 .into())
         }
         Some(Request::Keys(prefix)) => send_keys(&mut operator, shared, prefix).await.map(Ok)?,
@@ -94,7 +94,9 @@ pub(super) async fn answer(
             Ok(leader) => operator.send(&[leader]).await.map(Ok)?,
             Err(reason) => Err(reason),
         },
-        None => Err("the server does not know this request; use a program of its version".into()),
+        None => Err("the server does not support this request; use the same version of \
+             ticketing-server as the running server"
+            .into()),
     };
 
     operator.write(format!("{}\n", end.err().unwrap_or("end".into())).as_bytes()).await
@@ -193,11 +195,13 @@ async fn release(
     let waiting_for = shared.cluster(|engine, now| engine.status(now).waiting_for()).flatten();
     match waiting_for {
         Some(reason) if is_single => {
-            return Err(format!("nothing was released, because the server waits for {reason}"));
+            return Err(format!(
+                "nothing was released, because the server is waiting for {reason}"
+            ));
         }
         Some(reason) => {
             return Err(format!(
-                "this node is not ready, so nothing was released; it waits for: {reason}"
+                "this node is not ready, so nothing was released; it is waiting for: {reason}"
             ));
         }
         None => {}
@@ -230,7 +234,10 @@ async fn release(
             true => ("the disk", "it does"),
             false => ("a majority of the nodes", "they do"),
         };
-        format!("{who} has not confirmed the release of {key} yet; it takes effect when {verb}")
+        format!(
+            "{who} has not confirmed the release of {key} yet; the release will take effect \
+             when {verb}"
+        )
     })
 }
 

@@ -19,7 +19,7 @@ pub(super) fn text(status: &Status) -> String {
     metrics.locks(&status.counters);
     metrics.refusals(status);
     if let Some(syncs) = &status.syncs {
-        metrics.histogram("disk_sync_seconds", "Time until the disk has a log record.", syncs);
+        metrics.histogram("disk_sync_seconds", "Time taken to sync a log record to disk.", syncs);
     }
     if let Some(node) = &status.node {
         metrics.leadership(node);
@@ -27,7 +27,10 @@ pub(super) fn text(status: &Status) -> String {
         let differing =
             COMPARED.iter().map(|setting| (setting.name, status.differences.count(setting.name)));
         metrics
-            .gauge("differing_nodes", "Other nodes that differ from this one in a setting.")
+            .gauge(
+                "differing_nodes",
+                "Other nodes whose value for a setting differs from this node's.",
+            )
             .by("setting", differing);
     }
 
@@ -57,7 +60,8 @@ impl Metrics {
         self.counter("log_lines_dropped_total", "Log lines that could not be written.")
             .set(status.dropped_line_count);
 
-        let mut ends = self.gauge("certificate_expiry_seconds", "Time until a certificate ends.");
+        let mut ends =
+            self.gauge("certificate_expiry_seconds", "Time until a certificate expires.");
         for (setting, seconds) in status.certificate_seconds_left() {
             ends.series(&[("setting", setting)], seconds as f64);
         }
@@ -67,28 +71,29 @@ impl Metrics {
         self.gauge("connections", "Authenticated connections.")
             .set(status.counters.sessions as u64);
         let mut tokens =
-            self.gauge("token_connections", "Connections by the place of their token.");
+            self.gauge("token_connections", "Connections, by where their token is configured.");
         for (application, token, count) in status.tokens.by_token() {
             tokens.series(&[("application", application), ("token", token)], count.into());
         }
 
-        self.gauge("held_keys", "Keys that are held, or reserved for a set that waits.")
+        self.gauge("held_keys", "Keys that are held, or reserved for a waiting multi-key acquire.")
             .set(status.key_count as u64);
         self.gauge("long_holds", "Grants whose lease was renewed.")
             .set(status.counters.long_holds as u64);
-        self.gauge("waiters", "Acquires that wait in a queue.").set(status.waiter_count as u64);
+        self.gauge("waiters", "Acquires waiting in a queue.").set(status.waiter_count as u64);
 
         if let Some(limit) = status.memory.limit_bytes {
-            self.gauge("memory_limit_bytes", "The smallest limit on memory.").set(limit as u64);
+            self.gauge("memory_limit_bytes", "The lowest memory limit that applies.")
+                .set(limit as u64);
         }
         self.gauge("memory_used_bytes", "Memory that the server has allocated.")
             .set(status.memory.used_bytes as u64);
-        self.gauge("memory_left_for_locks_bytes", "Memory that further locks may take.")
+        self.gauge("memory_left_for_locks_bytes", "Memory available for new locks.")
             .set(status.memory.left_for_locks_bytes as u64);
 
         self.gauge("io_threads", "Threads that serve connections.")
             .set(status.io_threads.count as u64);
-        self.counter("io_busy_seconds_total", "Time that all I/O threads together have worked.")
+        self.counter("io_busy_seconds_total", "Total busy time of all I/O threads.")
             .series(&[], status.io_threads.busy_time.as_secs_f64());
     }
 
@@ -113,17 +118,17 @@ impl Metrics {
             ("unavailable", counters.unavailable.renewals),
         ];
 
-        self.counter("acquires_total", "Acquires that have ended.").by("outcome", acquires);
+        self.counter("acquires_total", "Completed acquires.").by("outcome", acquires);
         self.counter("releases_total", "Releases that were answered.").by("outcome", releases);
-        self.counter("lease_restarts_total", "Renewals of leases that were answered.")
+        self.counter("lease_restarts_total", "Lease renewals that were answered.")
             .by("outcome", renewals);
-        self.counter("leases_expired_total", "Grants that ended with their lease.")
+        self.counter("leases_expired_total", "Locks that expired without a release.")
             .set(counters.expired);
-        self.counter("grants_reclaimed_total", "Grants that were undeliverable, skipped or freed.")
+        self.counter("grants_reclaimed_total", "Undeliverable, skipped or force-released grants.")
             .set(counters.reclaimed);
 
         self.histogram("wait_seconds", "Time in the queue before a grant.", &counters.waits());
-        self.histogram("hold_seconds", "Time from a grant to its end.", &counters.holds);
+        self.histogram("hold_seconds", "How long locks were held.", &counters.holds);
     }
 
     fn refusals(&mut self, status: &Status) {
@@ -142,27 +147,27 @@ impl Metrics {
             .by("limit", named("busy_").chain(others));
         self.counter("handshakes_total", "Handshakes with clients.")
             .by("outcome", named("handshake_"));
-        self.counter("disconnects_total", "Connections that the server ended for a fault.")
+        self.counter("disconnects_total", "Connections that the server closed due to an error.")
             .by("reason", named("ended_"));
     }
 
     fn leadership(&mut self, node: &NodeStatus) {
-        self.gauge("has_leader", "1 if this node knows a leader.")
-            .set(node.leader_slot().is_some());
-        self.gauge("is_leader", "1 if this node leads.").set(node.role() == SlotRole::Leader);
+        self.gauge("has_leader", "1 if this node has a leader.").set(node.leader_slot().is_some());
+        self.gauge("is_leader", "1 if this node is the leader.")
+            .set(node.role() == SlotRole::Leader);
         self.gauge("term", "The current term, or 0 until this node is a member.")
             .set(node.log.as_ref().map_or(0, |log| log.term));
         self.counter("leader_changes_total", "New leaders that this node has seen.")
             .set(node.leader_change_count);
 
         let own = node.step_downs;
-        self.counter("auto_step_downs_total", "Hand-overs that this node has begun by itself.")
+        self.counter("auto_step_downs_total", "Automatic step-downs started by this node.")
             .by("reason", [("slow", own.slow_count), ("unreachable", own.unreachable_count)]);
-        self.counter("long_redirects_total", "Times that a client kept being sent to one leader.")
+        self.counter("long_redirects_total", "Times a client kept being redirected to one leader.")
             .set(node.long_redirect_count);
 
-        self.histogram("commit_seconds", "Time until a majority has a log entry.", &node.commits);
-        self.gauge("proposals_pending", "Log entries that a majority does not have yet.")
+        self.histogram("commit_seconds", "Time taken to commit a log entry.", &node.commits);
+        self.gauge("proposals_pending", "Log entries that are not committed yet.")
             .set(node.pending_count as u64);
         self.gauge("identity_over", "1 if the cluster needs a new identity.")
             .set(node.is_identity_over());
@@ -175,11 +180,11 @@ impl Metrics {
             SlotRole::Candidate | SlotRole::Follower | SlotRole::Leader => "voter",
         };
         let count = |name| node.slots().filter(|slot| state(slot.role) == name).count() as u64;
-        self.gauge("members", "Slots, as this node sees them.")
+        self.gauge("members", "Cluster slots by state, as seen by this node.")
             .by("state", ["learner", "missing", "voter"].map(|name| (name, count(name))));
         let lags =
             node.slots().filter_map(|slot| Some((slot.number.to_string(), slot.lag_entries?)));
-        self.gauge("member_lag_entries", "Log entries of the leader that a member lacks.")
+        self.gauge("member_lag_entries", "How many log entries a member is behind the leader.")
             .by("slot", lags);
     }
 

@@ -47,7 +47,7 @@ impl Leftover {
         };
         let text = format!(
             "{heir} has gained {keys} from the deleted application {gone}; delete that line if it \
-             was left by mistake, and otherwise this warning ends with the next restart"
+             was left by mistake. Otherwise, this warning will clear at the next restart"
         );
         Some((section.line, text))
     }
@@ -166,7 +166,7 @@ impl Applications {
         for token in list.tokens() {
             let line = token.line();
             if token.forms().any(|form| Lookalike::of(form) == Some(Lookalike::Placeholder)) {
-                let remedy = "write a random token";
+                let remedy = "replace it with a random token";
                 return Err(format!("line {line} of its token file is a placeholder; {remedy}"));
             }
             let forms = token.forms().map(|form| ClientToken::new(form).expect("a valid form"));
@@ -180,7 +180,9 @@ impl Applications {
         if let Some(other) = token.ids().filter_map(|id| self.listed(id)).find(is_foreign) {
             let name = token.rights.name();
             let other = other.rights.name();
-            return Err(format!("a token of {name} is listed for {other} already; remove one"));
+            return Err(format!(
+                "a token of {name} is already listed for {other}; remove it from one of them"
+            ));
         }
         self.tokens.push(token);
         check_token_count(self.tokens.len())
@@ -225,7 +227,7 @@ impl Applications {
             if is_taken_over {
                 let fault = format!(
                     "{} has taken over lines of {gone}; put the line `application {gone}` back, or \
-                     delete all its lines. To join the two, move the lines first, and delete \
+                     delete all its lines. To merge the two, move the lines first, and delete \
                      {gone} after a reload",
                     heir.name
                 );
@@ -307,16 +309,16 @@ fn rights_of(section: &Section) -> Result<Arc<Rights>, String> {
 fn token_list(ReadFile { path, content }: &ReadFile) -> Result<TokenList, String> {
     let content = content.as_ref().map_err(|reason| {
         format!(
-            "its token file cannot be read: {reason}; check who may read it, and the path, which \
-             counts from the directory of the rights file"
+            "its token file cannot be read: {reason}; check its permissions and its path, which is \
+             relative to the rights file's directory"
         )
     })?;
     TokenList::from_content(path, content).map_err(|error| match error {
         TokenError::FileEmpty { .. } => {
-            "its token file is empty; write a token into it, or delete this line".into()
+            "its token file is empty; add a token to it, or delete this line".into()
         }
         TokenError::FileLine { line, fault, .. } => format!(
-            "line {line} of its token file: {fault}; write a random token, or delete this line"
+            "line {line} of its token file: {fault}; use a random token, or delete this line"
         ),
         other => other.to_string(),
     })

@@ -65,9 +65,12 @@ impl Certificate {
         if let Some(flaw) = &self.flaw {
             Some(flaw)
         } else if now_unix_seconds >= self.own_unix_seconds.end {
-            Some("the certificate has ended, and others refuse it; replace its files")
+            Some("the certificate has expired, so clients and peers will reject it; renew it")
         } else if now_unix_seconds < self.own_unix_seconds.start {
-            Some("the certificate is not valid yet, and others refuse it; wait, or check the clock")
+            Some(
+                "the certificate is not valid yet, so clients and peers will reject it; wait, or \
+                 check the clock",
+            )
         } else {
             None
         }
@@ -75,8 +78,8 @@ impl Certificate {
 
     /// Returns the reason if at least some clients would reject the chain at the given time.
     pub(super) fn fault(&self, now_unix_seconds: u64) -> Option<&str> {
-        let of_chain = "a later certificate of the chain has ended; replace it, or remove it if \
-                        clients do not need it";
+        let of_chain = "a CA certificate in the chain has expired; replace it, or remove it if \
+             clients do not need it";
         self.refusal(now_unix_seconds).or(self.has_ended(now_unix_seconds).then_some(of_chain))
     }
 

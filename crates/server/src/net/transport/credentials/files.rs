@@ -212,7 +212,7 @@ impl<T: Send + Sync> Watch for Watched<T> {
     fn check(&mut self, occasion: Occasion, now_unix_seconds: u64) -> bool {
         if self.is_pipe {
             if occasion == Occasion::Request {
-                info!("{}: a pipe, so it is not read again", self.condition.setting);
+                info!("{}: cannot be reloaded, because it is a pipe", self.condition.setting);
             }
             return false;
         }
@@ -316,10 +316,13 @@ impl Condition {
         match self.end_notice(now_unix_seconds) {
             None => {}
             Some(Notice::Ended(facts)) => {
-                error!("a certificate has ended, and others refuse it; replace its files: {facts}");
+                error!(
+                    "a certificate has expired, so clients and peers may reject it; renew it: \
+                     {facts}"
+                );
             }
             Some(Notice::EndsSoon(facts)) => {
-                warn!("a certificate ends soon; replace its files: {facts}");
+                warn!("a certificate expires soon; renew it: {facts}");
             }
         }
     }
@@ -525,7 +528,7 @@ mod tests {
         let facts = Facts::Certificate(Certificate::lasting(0, end));
         let mut condition = Condition::new("SETTING", facts, Vec::new());
         assert!(condition.faults(end - 1).is_empty());
-        assert!(condition.faults(end)[0].starts_with("SETTING: the certificate has ended"));
+        assert!(condition.faults(end)[0].starts_with("SETTING: the certificate has expired"));
         let times = (0..50 * DAY_SECONDS).step_by(3_600);
         let notices: Vec<_> = times.filter_map(|now| condition.end_notice(now)).collect();
         assert!(

@@ -37,7 +37,8 @@ impl OperatorTokens {
         self.clients.accepted_lines(&self.listed.get()).into_iter().map(|line| {
             format!(
                 "TICKETING_OPERATOR_TOKEN_FILE:{line}: clients have this token too, so it cannot \
-                 be an operator's; replace it in this file, for example with `openssl rand -hex 32`"
+                 be used as an operator token; replace it in this file, for example with `openssl \
+                 rand -hex 32`"
             )
         })
     }

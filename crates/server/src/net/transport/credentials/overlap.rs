@@ -37,8 +37,8 @@ impl Peers {
                 false => "TICKETING_PEER_TOKEN".to_owned(),
             };
             format!(
-                "{place}: this peer token is also a client token, so it does not keep clients from \
-                 acting as nodes; rotate it to a token that only the nodes know"
+                "{place}: this peer token is also a client token, so clients could use it to pose \
+                 as nodes; rotate it to a token that only the nodes know"
             )
         })
     }
@@ -93,14 +93,14 @@ impl Overlap {
             if let Some(token) = forms.iter().find_map(|id| listed.listed(id)) {
                 self.warnings.push(format!(
                     "{place}: application {} has this token too, at {}, and deleting it there \
-                     would give it every key; remove it from {place}",
+                     would give it access to every key; remove it from {place}",
                     token.rights.name(),
                     token.place
                 ));
             } else if let Some(name) = forms.iter().find_map(|id| self.applications.get(id)) {
                 self.warnings.push(format!(
-                    "{place}: this token has left application {name}, so new connections with it \
-                     may use every key; to lock it out, remove it from {place} too"
+                    "{place}: this token was removed from application {name}, so new connections \
+                     with it may use every key; to lock it out, remove it from {place} too"
                 ));
             } else {
                 has_unknown = true;
@@ -113,9 +113,9 @@ impl Overlap {
             && has_unknown
         {
             self.warnings.push(format!(
-                "TICKETING_RIGHTS_FILE: application {name} has no token, but may use every key if \
-                 it knows one of TICKETING_TOKEN or TICKETING_TOKEN_FILE; make sure that it does \
-                 not, and delete its other lines"
+                "TICKETING_RIGHTS_FILE: application {name} has no token, but can still use every \
+                 key if it knows a token from TICKETING_TOKEN or TICKETING_TOKEN_FILE; make sure \
+                 that it does not, and delete its other lines"
             ));
         }
         self.warnings.extend(self.operators.iter().flat_map(OperatorTokens::conflicts));

@@ -102,7 +102,7 @@ impl Reload {
         let Some(mut reader) = reader else {
             loop {
                 requested.notified().await;
-                info!("nothing to read again: no token file and no certificate is set");
+                info!("nothing to reload: no token file or certificate is configured");
             }
         };
 
@@ -116,13 +116,13 @@ impl Reload {
             let _ = reader.occasions.send(occasion);
             if time::timeout(pace.read_time_max, reader.checked.recv()).await.is_err() {
                 error!(
-                    "the disk with the token and certificate files does not answer; what was read \
-                     before stays in force"
+                    "the disk with the token and certificate files is not responding; what was \
+                     read before stays in force"
                 );
                 status.lock().is_disk_hanging = true;
                 reader.checked.recv().await;
                 status.lock().is_disk_hanging = false;
-                info!("the disk with the token and certificate files answers again");
+                info!("the disk with the token and certificate files is responding again");
             }
         }
     }

@@ -10,7 +10,7 @@ use std::process::Command;
 use ticketing_test_servers::Process;
 use ticketing_wire_codec::Reply;
 
-const WRITTEN_AGAIN: [&str; 2] = ["WARN", "its files are written again"];
+const WRITTEN_AGAIN: [&str; 2] = ["WARN", "rewriting its files"];
 
 fn contents(directory: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
     let files = fs::read_dir(directory).expect("readable").map(|file| file.expect("a file").path());
@@ -78,7 +78,7 @@ fn a_node_that_cannot_write_is_not_ready_until_it_can() {
 
     fs::remove_file(cluster.directory(0)).expect("ours");
     cluster.ready(0);
-    cluster.wait_for_log(0, &["TICKETING_STATE_DIR can be written again"]);
+    cluster.wait_for_log(0, &["TICKETING_STATE_DIR is writable again"]);
     eventually("all is well", || says("healthy true"));
 }
 

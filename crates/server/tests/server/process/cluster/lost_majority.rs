@@ -52,7 +52,7 @@ fn after_the_loss_of_most_directories_only_the_command_begins_again() {
         cluster.waits_for(slot, &["the leases from before a crash"]);
         let locks = run(&["locks", "--json"], &cluster.settings(slot));
         assert!(locks.status.success() && locks.output.is_empty(), "{}", locks.output);
-        cluster.wait_for_log(slot, &["WARN", "beginning again", "from before a crash"]);
+        cluster.wait_for_log(slot, &["WARN", "starting over", "from before a crash"]);
     }
 }
 

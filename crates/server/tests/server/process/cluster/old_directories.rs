@@ -92,7 +92,7 @@ fn a_killed_cluster_begins_again_and_says_that_it_waits_for_the_old_leases() {
     let mut upgraded = Upgraded::new(STORES_AT_STOP, "cluster-killed");
     upgraded.start_all();
     for slot in 0..NODE_COUNT {
-        let words = ["beginning again", "from before a crash"];
+        let words = ["starting over", "from before a crash"];
         let cluster: &ticketing_test_servers::Cluster = &upgraded.cluster;
         cluster.wait_for_log(slot, &words, 2 * PATIENCE).expect("logged");
         upgraded.cluster.waits_for(slot, &["the leases from before a crash"]);

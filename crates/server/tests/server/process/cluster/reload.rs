@@ -117,8 +117,8 @@ fn a_certificate_that_other_nodes_refuse_fails_the_check_and_is_not_put_in_force
     for (pair, cause) in [
         (authority.certificate_for(HOST, &[ServerAuth]), "lacks clientAuth"),
         (authority.certificate_for(HOST, &[ClientAuth]), "lacks serverAuth"),
-        (Authority::new("one").certificate(HOST), "signed by another authority"),
-        (authority.certificate("elsewhere.example"), "for another host than 127.0.0.1"),
+        (Authority::new("one").certificate(HOST), "not signed by a CA"),
+        (authority.certificate("elsewhere.example"), "not valid for 127.0.0.1"),
     ] {
         let (code, errors) = check(&pair);
         assert!(code == Some(1) && errors.contains(cause), "{cause}: {errors}");

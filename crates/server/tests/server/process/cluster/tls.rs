@@ -150,10 +150,10 @@ fn a_certificate_of_another_authority_is_refused_by_both_sides() {
         let settings = authority.settings(&Authority::new(name), HOST);
         let cluster = with_odd_third(&settings.variables(), &authority);
         // Both sides of every connection log the reason.
-        let reason = "by another authority (compare TICKETING_PEER_TLS_CA)";
+        let reason = "by a trusted CA (compare TICKETING_PEER_TLS_CA";
         cluster.wait_for_log(0, &["cannot connect to peer", reason]);
-        cluster.wait_for_log(2, &["cannot connect to peer", "refuses this node's certificate"]);
-        cluster.wait_for_log(1, &["peer refused", "by another authority"]);
+        cluster.wait_for_log(2, &["cannot connect to peer", "rejected this node's certificate"]);
+        cluster.wait_for_log(1, &["peer refused", reason]);
         assert!(!cluster.log(2).contains("connected to peer"), "{}", cluster.log(2));
     }
 }
@@ -168,7 +168,7 @@ fn a_trusted_certificate_that_is_no_authority_cannot_admit_a_node() {
     let reason = "its issuer is not allowed to sign certificates";
     cluster.wait_for_log(0, &["cannot connect to peer", reason]);
     cluster.wait_for_log(1, &["peer refused", reason]);
-    cluster.wait_for_log(2, &["other nodes refuse the certificate", reason]);
+    cluster.wait_for_log(2, &["other nodes will reject the certificate", reason]);
     assert!(!cluster.log(2).contains("connected to peer"), "{}", cluster.log(2));
 }
 
@@ -185,11 +185,11 @@ fn a_certificate_for_another_host_is_refused() {
     let authority = Authority::new("one");
     let settings = authority.settings(&authority, "elsewhere.example");
     let cluster = with_odd_third(&settings.variables(), &authority);
-    let words = ["cannot connect to peer", "names another host (compare its peer address in"];
+    let words = ["cannot connect to peer", "its host name (compare its peer address in"];
     for slot in 0..NODE_COUNT - 1 {
         cluster.wait_for_log(slot, &words);
     }
-    cluster.wait_for_log(NODE_COUNT - 1, &["ERROR", "other nodes refuse the certificate"]);
+    cluster.wait_for_log(NODE_COUNT - 1, &["ERROR", "other nodes will reject the certificate"]);
     // The cluster cannot bootstrap without the third node.
     assert!(!cluster.log(0).contains("leader slot"), "{}", cluster.log(0));
 }
