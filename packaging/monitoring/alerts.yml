@@ -14,7 +14,7 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "No server of {{ $labels.job }} answers Prometheus."
+          summary: "Prometheus cannot scrape any server in {{ $labels.job }}."
           runbook_url: https://ticketing.example/ticketing/blob/main/docs/src/runbooks.md#ticketingdown
 
       - alert: TicketingNoLeader
@@ -23,7 +23,7 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "{{ $labels.job }} has no leader, and grants no locks."
+          summary: "{{ $labels.job }} has no leader, so it is not granting locks."
           runbook_url: https://ticketing.example/ticketing/blob/main/docs/src/runbooks.md#ticketingnoleader
 
       - alert: TicketingIdentityOver
@@ -32,7 +32,7 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "{{ $labels.job }} grants no locks until an operator recovers it."
+          summary: "{{ $labels.job }} cannot recover automatically, and will not grant locks until an operator follows the runbook."
           runbook_url: https://ticketing.example/ticketing/blob/main/docs/src/runbooks.md#ticketingidentityover
 
       - alert: TicketingNotServing
@@ -43,7 +43,7 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "No server of {{ $labels.job }} is ready."
+          summary: "No server in {{ $labels.job }} is ready to grant locks."
           runbook_url: https://ticketing.example/ticketing/blob/main/docs/src/runbooks.md#ticketingnotserving
 
       # A draining server is ready. A node that is cut off may have missed the end of the drain.
@@ -55,7 +55,7 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "{{ $labels.job }} grants no locks, because an operator has begun a drain."
+          summary: "{{ $labels.job }} is not granting locks, because an operator has started a drain."
           runbook_url: https://ticketing.example/ticketing/blob/main/docs/src/runbooks.md#ticketingdraining
 
       # Followers redirect acquires, and none arrives at the leader.
@@ -71,7 +71,7 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "Clients of {{ $labels.job }} do not reach its leader."
+          summary: "Clients of {{ $labels.job }} cannot reach its leader."
           runbook_url: https://ticketing.example/ticketing/blob/main/docs/src/runbooks.md#ticketingleaderunreachable
 
       # The leader hears the other nodes, but no majority records its entries.
@@ -82,7 +82,7 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "The leader of {{ $labels.job }} cannot record requests, and grants no locks."
+          summary: "The leader of {{ $labels.job }} cannot commit requests to a majority of the nodes, so it is not granting locks."
           runbook_url: https://ticketing.example/ticketing/blob/main/docs/src/runbooks.md#ticketingleaderstalled
 
       # Handshakes keep failing, none succeeds, and no client is connected.
@@ -97,7 +97,7 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "Every client of {{ $labels.job }} fails in the handshake."
+          summary: "No client can connect to {{ $labels.job }}: every handshake is failing on TLS or authentication."
           runbook_url: https://ticketing.example/ticketing/blob/main/docs/src/runbooks.md#ticketingclientslockedout
 
       - alert: TicketingNodeDown
@@ -108,7 +108,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.instance }} of {{ $labels.job }} does not answer Prometheus."
+          summary: "Prometheus cannot scrape {{ $labels.instance }} in {{ $labels.job }}."
           runbook_url: https://ticketing.example/ticketing/blob/main/docs/src/runbooks.md#ticketingnodedown
 
       - alert: TicketingNodeNotReady
@@ -119,7 +119,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.instance }} of {{ $labels.job }} is not ready."
+          summary: "{{ $labels.instance }} in {{ $labels.job }} is not ready."
           runbook_url: https://ticketing.example/ticketing/blob/main/docs/src/runbooks.md#ticketingnodenotready
 
       - alert: TicketingMembersMissing
@@ -128,7 +128,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "Not all nodes of {{ $labels.job }} hear each other."
+          summary: "Some nodes in {{ $labels.job }} cannot reach each other."
           runbook_url: https://ticketing.example/ticketing/blob/main/docs/src/runbooks.md#ticketingmembersmissing
 
       # Other clients may be served, so this can be one stray client as well as nearly all.
@@ -137,7 +137,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "Some clients of {{ $labels.job }} reach its followers, but not its leader."
+          summary: "Some clients of {{ $labels.job }} can reach its followers, but not its leader."
           runbook_url: https://ticketing.example/ticketing/blob/main/docs/src/runbooks.md#ticketingclientscutoff
 
       # An upgrade of five nodes may change the leader five times.
@@ -146,7 +146,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "The leader of {{ $labels.job }} changes often."
+          summary: "The leader of {{ $labels.job }} has changed more than 8 times in 15 minutes."
           runbook_url: https://ticketing.example/ticketing/blob/main/docs/src/runbooks.md#ticketingmanyleaderchanges
 
       - alert: TicketingRestarting
@@ -154,7 +154,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.instance }} of {{ $labels.job }} restarts often."
+          summary: "{{ $labels.instance }} in {{ $labels.job }} has restarted more than 3 times in 15 minutes."
           runbook_url: https://ticketing.example/ticketing/blob/main/docs/src/runbooks.md#ticketingrestarting
 
       # A missing node is a fault on all other nodes, and has its own alert.
@@ -166,7 +166,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.instance }} of {{ $labels.job }} reports a fault."
+          summary: "{{ $labels.instance }} in {{ $labels.job }} is reporting a fault. Run ticketing-server status there for details."
           runbook_url: https://ticketing.example/ticketing/blob/main/docs/src/runbooks.md#ticketingfault
 
       # Nodes differ during every rotation, so only a difference that lasts counts.
@@ -176,7 +176,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "The nodes of {{ $labels.job }} differ in {{ $labels.setting }}."
+          summary: "The nodes in {{ $labels.job }} have different values for {{ $labels.setting }}."
           runbook_url: https://ticketing.example/ticketing/blob/main/docs/src/runbooks.md#ticketingnodesdiffer
 
       # The bounds of the buckets double, so the percentile is only roughly known.
@@ -186,7 +186,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "The disk of {{ $labels.instance }} of {{ $labels.job }} syncs slowly."
+          summary: "Disk syncs are slow on {{ $labels.instance }} in {{ $labels.job }}."
           runbook_url: https://ticketing.example/ticketing/blob/main/docs/src/runbooks.md#ticketingslowdisk
 
       - alert: TicketingThreadsBusy
@@ -195,7 +195,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "The I/O threads of {{ $labels.instance }} of {{ $labels.job }} are nearly always busy."
+          summary: "The I/O threads on {{ $labels.instance }} in {{ $labels.job }} are nearly always busy."
           runbook_url: https://ticketing.example/ticketing/blob/main/docs/src/runbooks.md#ticketingthreadsbusy
 
       # With `unless`, the first condition decides alone if there were no grants yesterday.
@@ -210,7 +210,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "Clients of {{ $labels.job }} wait much longer than yesterday."
+          summary: "Clients of {{ $labels.job }} are waiting much longer for locks than they did yesterday."
           runbook_url: https://ticketing.example/ticketing/blob/main/docs/src/runbooks.md#ticketingwaitsgrowing
 
       - alert: TicketingRefusals
@@ -218,7 +218,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.job }} refuses clients at its limit of {{ $labels.limit }}."
+          summary: "{{ $labels.job }} is refusing clients because it has reached its {{ $labels.limit }} limit."
           runbook_url: https://ticketing.example/ticketing/blob/main/docs/src/runbooks.md#ticketingrefusals
 
       - alert: TicketingCertificateEnding
@@ -226,7 +226,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.setting }} of {{ $labels.instance }} ends within 14 days."
+          summary: "The certificate in {{ $labels.setting }} on {{ $labels.instance }} expires within 14 days."
           runbook_url: https://ticketing.example/ticketing/blob/main/docs/src/runbooks.md#ticketingcertificateending
 
       - alert: TicketingCertificateLastDay
@@ -234,7 +234,7 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "{{ $labels.setting }} of {{ $labels.instance }} ends within a day, or has ended."
+          summary: "The certificate in {{ $labels.setting }} on {{ $labels.instance }} expires within a day, or has already expired."
           runbook_url: https://ticketing.example/ticketing/blob/main/docs/src/runbooks.md#ticketingcertificatelastday
 
       - alert: TicketingLogsDropped
@@ -242,5 +242,5 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.instance }} of {{ $labels.job }} drops log lines."
+          summary: "{{ $labels.instance }} in {{ $labels.job }} is dropping log lines."
           runbook_url: https://ticketing.example/ticketing/blob/main/docs/src/runbooks.md#ticketinglogsdropped
