@@ -52,16 +52,16 @@
 
   /** The error in a host that has only allowed characters. */
   const hostFault = (host) => {
-    if (isIpv6(host)) return ipv6(host) ? undefined : "is not valid IPv6. Type it like [2001:db8::1]";
+    if (isIpv6(host)) return ipv6(host) ? undefined : "is not a valid IPv6 address. Enter something like [2001:db8::1]";
     const labels = host.split(".");
-    if (/^\d+$/.test(host)) return `is only a number. Type the machine before the port, like locks.example:${PORT}`;
+    if (/^\d+$/.test(host)) return `is only a number. Put the host name before the port, like locks.example:${PORT}`;
     // A resolver reads such a host as an IPv4 address, also in forms such as 127.1 and 010.0.0.1.
     if (/^(\d+|0x[0-9a-f]+)$/.test(labels.at(-1))) {
       const isIpv4 = labels.length === 4 && labels.every((label) => OCTET.test(label));
-      return isIpv4 ? undefined : "is not valid IPv4. Type four numbers from 0 to 255, without leading zeros.";
+      return isIpv4 ? undefined : "is not a valid IPv4 address. Type four numbers from 0 to 255, without leading zeros.";
     }
     if (labels.some((label) => /^-|-$/.test(label)))
-      return 'has a part that begins or ends with "-". Type it like locks-1.example';
+      return 'has a part that begins or ends with "-". Enter something like locks-1.example';
     if (host.length > NAME_LENGTH_MAX || labels.some(({ length }) => length > LABEL_LENGTH_MAX)) {
       return `is too long. Type a name of at most ${NAME_LENGTH_MAX} characters, and ${LABEL_LENGTH_MAX} between two dots.`;
     }
@@ -91,18 +91,18 @@
     if (text.includes("://")) return 'begins with a scheme. Leave out everything up to "://".';
     if (/^[0-9a-f]*:[0-9a-f:]*:[0-9a-f:.]*$/i.test(text)) return `is IPv6. Put it in brackets: [${text}]`;
     const address = parse(text);
-    if (!address) return `is not HOST or HOST:PORT. Type it like locks.example or locks.example:${PORT}`;
+    if (!address) return `is not HOST or HOST:PORT. Enter something like locks.example or locks.example:${PORT}`;
     if (hostFault(address.host)) return hostFault(address.host);
-    if (/^(0\.0\.0\.0|\[::\])$/.test(address.host)) return "is not that of a machine. Type the one that clients connect to.";
+    if (/^(0\.0\.0\.0|\[::\])$/.test(address.host)) return "is a wildcard address. Type the address that clients connect to.";
     if (count > 1 && CONTAINER_PLACES.includes(place) && needsIpv6(address.host, hasIpv6Names)) {
-      return "is IPv6, which containers do not reach by default. Type an IPv4 address, or a name that has one.";
+      return "is IPv6, which containers cannot reach by default. Type an IPv4 address, or a name that has one.";
     }
     const offset = Math.max(...portOffsets(count, hasMetrics));
     const portMax = PORT_MAX - offset;
     if (address.port >= 1 && address.port <= portMax) return undefined;
     const use = hasMetrics ? "metrics are served" : "nodes talk to each other";
-    const reason = offset === 0 ? "" : `: ${use} ${offset} ports higher`;
-    return `has port ${address.port}. Take one from 1 to ${portMax}${reason}.`;
+    const reason = offset === 0 ? "" : `, because ${use} on that port + ${offset}`;
+    return `has port ${address.port}. Choose a port from 1 to ${portMax}${reason}.`;
   };
 
   /** A conflict of a node with earlier ones, which continues "Node 2 ...". */
@@ -111,16 +111,16 @@
     const neighbours = before.filter(({ host }) => host === node.host);
     const rival = neighbours.find((other) => ports(other).some((port) => ports(node).includes(port)));
     if (rival) {
-      return `and node ${rival.number} need the same port of one machine. Type another machine, or another port.`;
+      return `and node ${rival.number} need the same port on the same machine. Use a different machine or port.`;
     }
     if (neighbours.length > 0 && !TRIAL_PLACES.includes(place)) {
       return (
-        `is on the machine of node ${neighbours[0].number}. Type another machine. ` +
+        `is on the same machine as node ${neighbours[0].number}. Use a different machine. ` +
         "To try a cluster on one machine, choose Shell or Compose."
       );
     }
     if (before.length > 0 && isLoopback(before[0].host) !== isLoopback(node.host)) {
-      return "and node 1 cannot reach each other: a loopback address is only for its own machine. Type the machines' names.";
+      return "and node 1 cannot reach each other: a loopback address only works on its own machine. Type the machines' names.";
     }
     return undefined;
   };

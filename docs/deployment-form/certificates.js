@@ -21,8 +21,8 @@
     const neighbours = (node) => machines(plan.nodes).find((nodes) => nodes.includes(node));
     const [first] = plan.nodes;
     const copy = isCluster(plan)
-      ? `Copy \`${certificatesOf(first)}\` to the same place on the machine of node 1, \`slot-1\` to that of node 2, and so on. `
-      : `Copy \`${certificatesOf(first)}\` to the same place on the server's machine. `;
+      ? `Copy \`${certificatesOf(first)}\` to the same path on node 1's machine, \`slot-1\` to node 2's, and so on. `
+      : `Copy \`${certificatesOf(first)}\` to the same path on the server's machine. `;
     return {
       intro: `Run this once, on your own machine. ${isLoopback(first.host) ? "" : copy}Clients need only \`ca.pem\`.`,
       text: certificatesCommand(plan.nodes.map((node) => neighbours(node).flatMap(hostsOf))),

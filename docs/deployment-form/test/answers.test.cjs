@@ -32,23 +32,23 @@ test("what is wrong with an address is said with its remedy", () => {
     ["two words", /is not HOST or HOST:PORT/],
     ["locks.example:", /is not HOST or HOST:PORT/],
     ["$(reboot)", /is not HOST or HOST:PORT/],
-    ["5225", /is only a number\. Type the machine/],
+    ["5225", /is only a number\. Put the host name/],
     ["-a", /begins or ends with "-"/],
     ["a-.example:7000", /begins or ends with "-"/],
-    ["256.0.0.1", /is not valid IPv4/],
-    ["127.1", /is not valid IPv4/],
-    ["010.0.0.1", /is not valid IPv4/],
-    ["0x7f000001", /is not valid IPv4/],
-    ["[1::2::3]", /is not valid IPv6/],
-    ["[0::0]", /Type the one that clients connect to/],
+    ["256.0.0.1", /is not a valid IPv4/],
+    ["127.1", /is not a valid IPv4/],
+    ["010.0.0.1", /is not a valid IPv4/],
+    ["0x7f000001", /is not a valid IPv4/],
+    ["[1::2::3]", /is not a valid IPv6/],
+    ["[0::0]", /Type the address that clients connect to/],
     [`${"a".repeat(64)}.example`, /is too long/],
     ["locks\u200b.example", /has the character U\+200B/],
-    ["0.0.0.0", /Type the one that clients connect to/],
+    ["0.0.0.0", /Type the address that clients connect to/],
     ["locks.example:0", /from 1 to 65535\./],
     ["locks.example:65536", /from 1 to 65535\./],
   ];
   for (const [typed, expected] of cases) assert.match(faults("shell", typed)[0] ?? "", expected, typed);
-  assert.match(faults("shell", "a:65000", "b", "c")[0], /from 1 to 64535: nodes talk/);
+  assert.match(faults("shell", "a:65000", "b", "c")[0], /from 1 to 64535, because nodes talk/);
   assert.match(faults("docker", "[2001:db8::1]", "b", "c")[0], /Type an IPv4 address/);
 });
 
@@ -79,14 +79,14 @@ test("what is wrong with an image is said with its remedy", () => {
 test("nodes that cannot be together are named", () => {
   assert.match(faults("shell", "a", "b", "a")[2], /Node 3 and node 1 need the same port/);
   assert.match(faults("shell", "a", "a:6225", "b")[1], /Node 2 and node 1 need the same port/);
-  assert.match(faults("systemd", "a", "a:7000", "b")[1], /Node 2 is on the machine of node 1/);
+  assert.match(faults("systemd", "a", "a:7000", "b")[1], /Node 2 is on the same machine as node 1/);
   assert.match(faults("shell", "a", "localhost", "b")[1], /Node 2 and node 1 cannot reach each other/);
 });
 
 test("metrics need a port of their own", () => {
   const fault = (...typed) => deployment.readNodes("shell", typed, true).faults.find(Boolean);
   assert.equal(fault("a:61535"), undefined);
-  assert.match(fault("a:61536"), /from 1 to 61535: metrics are served 4000 ports higher/);
+  assert.match(fault("a:61536"), /from 1 to 61535, because metrics .* 4000/);
   for (const rival of ["a:9225", "a:8225"]) assert.match(fault("a", rival, "b"), /Node 2 and node 1 need the same port/);
 });
 
