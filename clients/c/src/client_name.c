@@ -47,7 +47,7 @@ static const char *problem_of(const char *name) {
 
 static ticketing_status refuse(ticketing_options *options, const char *setting, const char *problem) {
     return options_fail(options, TICKETING_ERROR_INVALID_INPUT,
-                        "%s: %s; give a name of 1 to %u bytes, or off to send no name", setting, problem,
+                        "%s: %s; use a name of 1 to %u bytes, or off to send no name", setting, problem,
                         CLIENT_NAME_SIZE_BYTES_MAX);
 }
 

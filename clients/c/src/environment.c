@@ -38,7 +38,7 @@ static ticketing_status read_fingerprint(ticketing_options *options, char *value
         return TICKETING_OK;
     }
     return options_fail(options, TICKETING_ERROR_INVALID_INPUT,
-                        "give 64 hexadecimal digits, as the server prints them");
+                        "it must be 64 hexadecimal digits, as printed by the server");
 }
 
 static ticketing_status read_token(ticketing_options *options, char *value) {
@@ -58,7 +58,7 @@ static ticketing_status read_tls(ticketing_options *options, char *value) {
         return ticketing_options_set_tls_insecure(options);
     }
     if (strcasecmp(mode, "off") != 0) {
-        return options_fail(options, TICKETING_ERROR_INVALID_INPUT, "give off, system or insecure");
+        return options_fail(options, TICKETING_ERROR_INVALID_INPUT, "it must be off, system or insecure");
     }
 
     options->tls = TLS_OFF;
@@ -84,7 +84,7 @@ static ticketing_status read_variable(ticketing_options *options, const char *na
         return TICKETING_ERROR_INVALID_INPUT;
     }
     if (value[0] == 0) {
-        return options_fail(options, TICKETING_ERROR_INVALID_INPUT, "%s: it is empty; set or unset it", name);
+        return options_fail(options, TICKETING_ERROR_INVALID_INPUT, "%s: it is empty; set a value, or unset it", name);
     }
     if (read != read_token && strstr(value, "://") != NULL) {
         return options_fail(options, TICKETING_ERROR_INVALID_INPUT, "%s: it is a URL; set %s instead", name,
@@ -142,8 +142,9 @@ ticketing_status ticketing_options_read_env(ticketing_options *options) {
     }
 
     if (getenv(VARIABLES.server_name) != NULL && options->tls == TLS_OFF) {
-        return options_fail(options, TICKETING_ERROR_INVALID_INPUT, "%s without TLS: set %s or %s, or remove the name",
-                            VARIABLES.server_name, VARIABLES.tls, VARIABLES.tls_ca);
+        return options_fail(options, TICKETING_ERROR_INVALID_INPUT,
+                            "%s is set without TLS; set %s or %s, or remove the name", VARIABLES.server_name,
+                            VARIABLES.tls, VARIABLES.tls_ca);
     }
     return options->endpoint_count == 0 ? ticketing_options_add_address(options, ADDRESS_DEFAULT) : TICKETING_OK;
 }

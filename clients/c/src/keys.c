@@ -88,7 +88,7 @@ const char *keys_problem(const ticketing_key *list, size_t count) {
     size_t unique = 0;
     for (size_t index = 0; list != NULL && index < count; index++) {
         if (!key_is_valid(list[index].bytes, list[index].size)) {
-            return "a key is 1 to 128 bytes of UTF-8 without space, LF and CR";
+            return "a key must be 1 to 128 bytes of UTF-8, with no spaces or line breaks";
         }
         if (!insert(sorted, &unique, list[index])) {
             break;
@@ -97,7 +97,7 @@ const char *keys_problem(const ticketing_key *list, size_t count) {
             return NULL;
         }
     }
-    return "the number of keys is wrong: give 1 to 16 distinct keys";
+    return "wrong number of keys; expected 1 to 16 distinct keys";
 }
 
 ticketing_status keys_new(const ticketing_key *list, size_t count, keys **result) {

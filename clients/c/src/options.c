@@ -134,7 +134,7 @@ static ticketing_status add_endpoint(ticketing_options *options, char *address, 
     if (!split_address(address, &host, &host_size, &port)) {
         return options_fail(
             options, TICKETING_ERROR_INVALID_INPUT,
-            "address \"%s\" is invalid; write it as host:port, and an IPv6 address in brackets: [ipv6]:port", given);
+            "address \"%s\" is invalid; expected host:port, with an IPv6 address in brackets: [ipv6]:port", given);
     }
     if (options->endpoint_count == SLOT_COUNT_MAX) {
         return options_fail(options, TICKETING_ERROR_INVALID_INPUT,
@@ -155,13 +155,13 @@ ticketing_status ticketing_options_add_address(ticketing_options *options, const
     if (strstr(address, "://") != NULL || strchr(address, '@') != NULL) {
         /* The text is not quoted, because it may have a token. */
         return options_fail(options, TICKETING_ERROR_INVALID_INPUT,
-                            "an address is a URL, or has an @; write it as host:port, or give the URL to "
-                            "ticketing_options_set_url, in C++ to Options::from_url, or in TICKETING_URL");
+                            "an address must be host:port, not a URL, and contain no @; "
+                            "for a URL, use ticketing_options_set_url, Options::from_url (C++) or TICKETING_URL");
     }
     if (strchr(address, ';') != NULL) {
-        return options_fail(options, TICKETING_ERROR_INVALID_INPUT,
-                            "address \"%s\" has a semicolon; give each address by itself, or with commas in a variable",
-                            address);
+        return options_fail(
+            options, TICKETING_ERROR_INVALID_INPUT,
+            "address \"%s\" contains a semicolon; add each address separately, or use commas in a variable", address);
     }
     char *complete = complete_address(address);
     ticketing_status status = complete == NULL ? options_no_memory(options) : add_endpoint(options, complete, address);
@@ -194,7 +194,7 @@ ticketing_status ticketing_options_set_fingerprint(ticketing_options *options, c
     }
     if (!is_valid) {
         return options_fail(options, TICKETING_ERROR_INVALID_INPUT,
-                            "fingerprint \"%s\": it must be 64 hexadecimal digits, as the server prints it",
+                            "fingerprint \"%s\": it must be 64 hexadecimal digits, as printed by the server",
                             strstr(fingerprint, "://") == NULL ? fingerprint : "(a URL)");
     }
     memcpy(options->fingerprint, bytes, sizeof bytes);
@@ -204,9 +204,10 @@ ticketing_status ticketing_options_set_fingerprint(ticketing_options *options, c
 
 static ticketing_status set_token(ticketing_options *options, const void *token, size_t size) {
     if (size < TOKEN_SIZE_BYTES_MIN || size > TOKEN_SIZE_BYTES_MAX) {
-        return options_fail(options, TICKETING_ERROR_INVALID_INPUT,
-                            "token: the token has %zu bytes; give the server's client token, %u to %u bytes", size,
-                            TOKEN_SIZE_BYTES_MIN, TOKEN_SIZE_BYTES_MAX);
+        return options_fail(
+            options, TICKETING_ERROR_INVALID_INPUT,
+            "token: the token has %zu bytes; use the server's client token, which must be %u to %u bytes", size,
+            TOKEN_SIZE_BYTES_MIN, TOKEN_SIZE_BYTES_MAX);
     }
     uint8_t *copy = malloc(size);
     if (copy == NULL) {
@@ -296,22 +297,23 @@ ticketing_status options_check(ticketing_options *options) {
     int is_right_count = options->is_cluster ? count == 3 || count == 5 : count == 1;
     if (!is_right_count) {
         return options_fail(options, TICKETING_ERROR_INVALID_INPUT,
-                            "%zu addresses and %s fingerprint: give 1 address and no fingerprint for a single server, "
-                            "or 3 or 5 addresses and a fingerprint for a cluster",
+                            "%zu addresses and %s fingerprint: expected 1 address and no fingerprint for a single "
+                            "server, or 3 or 5 addresses and a fingerprint for a cluster",
                             count, options->is_cluster ? "a" : "no");
     }
     for (size_t index = 0; options->token == NULL && options->token_file == NULL && index < count; index++) {
         if (!is_loopback(options->endpoints[index].host)) {
             /* The host of a URL may be a token that lacks its @. */
-            return options_fail(
-                options, TICKETING_ERROR_INVALID_INPUT,
-                "address %s without a token: give the server's client token; only loopback addresses work without one",
-                options->url == NULL ? options->endpoints[index].host : "of the URL");
+            return options_fail(options, TICKETING_ERROR_INVALID_INPUT,
+                                "address %s cannot be used without a token: set the server's client token; only "
+                                "loopback addresses work without one",
+                                options->url == NULL ? options->endpoints[index].host : "in the URL");
         }
     }
     if (options->server_name != NULL && options->tls == TLS_OFF) {
         return options_fail(options, TICKETING_ERROR_INVALID_INPUT,
-                            "TLS server name \"%s\" without TLS: enable TLS, or remove the name", options->server_name);
+                            "TLS server name \"%s\" is set without TLS; enable TLS, or remove the name",
+                            options->server_name);
     }
     return TICKETING_OK;
 }

@@ -209,7 +209,7 @@ static ticketing_test_server *start(const char *program, unsigned node_count, un
     if (number != 0) {
         snprintf(error, size,
                  "cannot run %s: %s; install the server with `pip install ticketing-server`, `npm install -g "
-                 "ticketing-server` or from a release, or give its path",
+                 "ticketing-server` or from a release, or pass its path",
                  program, strerror(number));
     } else {
         const char *problem = wait_for_url(server);

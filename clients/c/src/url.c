@@ -33,8 +33,8 @@ static ticketing_status decode(ticketing_options *url, const char *name, char *t
             text[size++] = (char)strtol(digits, NULL, 16);
             at += 2;
         } else {
-            return options_fail(url, TICKETING_ERROR_INVALID_INPUT, "%s has a %% without two digits; write %% as %%25",
-                                name);
+            return options_fail(url, TICKETING_ERROR_INVALID_INPUT,
+                                "%s contains an invalid %% escape; write a literal %% as %%25", name);
         }
     }
     text[size] = 0;
@@ -43,7 +43,7 @@ static ticketing_status decode(ticketing_options *url, const char *name, char *t
         size_t length = keys_utf8_sequence((const uint8_t *)text + index, size - index);
         if (length == 0 || text[index] == 0) {
             return options_fail(url, TICKETING_ERROR_INVALID_INPUT,
-                                "%s must be UTF-8 without a zero; correct its %% escapes", name);
+                                "%s must be UTF-8 with no NUL bytes; check its percent-encoding", name);
         }
         index += length;
     }
@@ -52,7 +52,7 @@ static ticketing_status decode(ticketing_options *url, const char *name, char *t
 
 static ticketing_status read_token(ticketing_options *url, char *token) {
     if (token[0] == 0) {
-        return fail(url, "the token before the @ is empty; give the token, or remove the @");
+        return fail(url, "the token before the @ is empty; add the token, or remove the @");
     }
     ticketing_status status = decode(url, "the token", token);
     return status == TICKETING_OK ? ticketing_options_set_token(url, token, strlen(token)) : status;
@@ -72,20 +72,21 @@ static int has_ipv6_in_brackets(char *host) {
 
 static ticketing_status read_host(ticketing_options *url, char *host) {
     if (host[0] == '[' ? !has_ipv6_in_brackets(host) : strchr(host, ':') != strrchr(host, ':')) {
-        return fail(url, "brackets must be around an IPv6 address, and only there, as in [::1]:5225");
+        return fail(url, "a host is invalid; put IPv6 addresses (and only those) in brackets: [::1]:5225");
     }
     size_t name_size = strcspn(host, ":");
     if (host[0] != '[' && (name_size == 0 || strspn(host, HOST_CHARACTERS) != name_size)) {
-        return fail(url, "a host is empty or invalid; give a name of letters, digits, ., - and _, or an IP address");
+        return fail(url, "a host is missing or invalid; expected an IP address, or a name made of letters, digits, "
+                         "'.', '-' and '_'");
     }
 
     if (url->endpoint_count == SLOT_COUNT_MAX) {
-        return fail(url, "it has too many hosts; give 1 for a server, or 3 or 5 for a cluster");
+        return fail(url, "it has too many hosts; expected 1 for a single server, or 3 or 5 for a cluster");
     }
 
     ticketing_status status = ticketing_options_add_address(url, host);
     return status == TICKETING_ERROR_INVALID_INPUT
-               ? fail(url, "a port is not a number from 1 to 65535; correct it, or leave it out for 5225")
+               ? fail(url, "a port is invalid; expected a number from 1 to 65535, or omit it to use 5225")
                : status;
 }
 
@@ -99,7 +100,7 @@ static ticketing_status read_authority(ticketing_options *url, char *rest) {
     }
 
     if (status == TICKETING_OK && strchr(rest, ';') != NULL) {
-        return fail(url, "it has a semicolon among the hosts; separate them with commas");
+        return fail(url, "it contains a semicolon between hosts; separate them with commas");
     }
     while (status == TICKETING_OK && rest != NULL) {
         status = read_host(url, pasted_trim(text_take(&rest, ',')));
@@ -107,7 +108,8 @@ static ticketing_status read_authority(ticketing_options *url, char *rest) {
 
     if (status == TICKETING_OK && url->endpoint_count % 2 == 0) {
         return options_fail(url, TICKETING_ERROR_INVALID_INPUT,
-                            "it has %zu hosts; give 1 for a server, or 3 or 5 for a cluster", url->endpoint_count);
+                            "it has %zu hosts; expected 1 for a single server, or 3 or 5 for a cluster",
+                            url->endpoint_count);
     }
     return status;
 }
@@ -119,15 +121,15 @@ static ticketing_status read_parameter(ticketing_options *url, char *value, cons
         index++;
     }
     if (index == PARAMETER_COUNT) {
-        return fail(url, "a parameter is unknown; give fingerprint, token_file, ca or server_name; a token stands "
-                         "before @, with %3F for ?");
+        return fail(url, "unknown parameter; expected fingerprint, token_file, ca or server_name. A token goes "
+                         "before @, with any ? escaped as %3F");
     }
 
     if (values[index] != NULL) {
-        return options_fail(url, TICKETING_ERROR_INVALID_INPUT, "%s is given twice; remove one", name);
+        return options_fail(url, TICKETING_ERROR_INVALID_INPUT, "%s appears twice; remove one", name);
     }
     if (value == NULL || value[0] == 0) {
-        return options_fail(url, TICKETING_ERROR_INVALID_INPUT, "%s is empty; give it a value, or remove it", name);
+        return options_fail(url, TICKETING_ERROR_INVALID_INPUT, "%s is empty; set a value, or remove it", name);
     }
 
     ticketing_status status = decode(url, name, value);
@@ -145,16 +147,16 @@ static ticketing_status read_query(ticketing_options *url, char *rest) {
     }
 
     if (url->tls == TLS_OFF && (values[CA] != NULL || values[SERVER_NAME] != NULL)) {
-        return fail(url, "ca and server_name need TLS; begin it with " TLS_SCHEME);
+        return fail(url, "ca and server_name need TLS; start the URL with " TLS_SCHEME);
     }
     if (url->token != NULL && values[TOKEN_FILE] != NULL) {
-        return fail(url, "it has both a token and token_file; remove one of them");
+        return fail(url, "it contains both a token and token_file; remove one of them");
     }
     if (values[SERVER_NAME] != NULL && (values[SERVER_NAME][0] == 0 || pasted_has_blank(values[SERVER_NAME]))) {
         return fail(url, "server_name must be a host name or IP address");
     }
     if (values[FINGERPRINT] != NULL && ticketing_options_set_fingerprint(url, values[FINGERPRINT]) != TICKETING_OK) {
-        return fail(url, "fingerprint must be 64 hexadecimal digits, as the server prints it");
+        return fail(url, "fingerprint must be 64 hexadecimal digits, as printed by the server");
     }
 
     int is_whole =
@@ -180,7 +182,7 @@ static ticketing_status parse(ticketing_options *url, char *rest) {
         return fail(url, "it must begin with " PLAIN_SCHEME ", or with " TLS_SCHEME " for TLS");
     }
     if (needs_escape(rest)) {
-        return fail(url, "it has a #, a space or a control character; write them as %23, %20 and so on");
+        return fail(url, "it contains a #, a space or a control character; escape # as %23, a space as %20, and so on");
     }
 
     url->tls = has_tls ? TLS_SYSTEM_ROOTS : TLS_OFF;
@@ -188,7 +190,7 @@ static ticketing_status parse(ticketing_options *url, char *rest) {
     char *path = text_take(&rest, '?');
     char *authority = text_take(&path, '/');
     if (path != NULL && path[0] != 0) {
-        return fail(url, "it has a path; remove it, or write a / in the token as %2F");
+        return fail(url, "it contains a path; remove it, or escape any / in the token as %2F");
     }
 
     ticketing_status status = read_authority(url, authority);
@@ -219,7 +221,7 @@ ticketing_status url_check_size(ticketing_options *options, const char *text, co
 
 ticketing_status url_set(ticketing_options *options, const char *url, const char *name) {
     if (url == NULL) {
-        return options_fail(options, TICKETING_ERROR_INVALID_INPUT, "%s is NULL; give one such as %s127.0.0.1", name,
+        return options_fail(options, TICKETING_ERROR_INVALID_INPUT, "%s is NULL; pass a URL such as %s127.0.0.1", name,
                             PLAIN_SCHEME);
     }
     if (url_check_size(options, url, name) != TICKETING_OK) {

@@ -182,8 +182,8 @@ static void invalid_input_is_rejected(void **state) {
     assert_string_equal(ticketing_acquire_problem(good, 1, &bad[1]), "lease: it must be 1 to 250 whole seconds");
     assert_string_equal(ticketing_acquire_problem(good, 1, &bad[3]), "work budget: it must be less than the lease");
     assert_string_equal(ticketing_acquire_problem(good, 0, &TIMES),
-                        "the number of keys is wrong: give 1 to 16 distinct keys");
-    assert_non_null(strstr(ticketing_acquire_problem(&spaced, 1, &TIMES), "without space"));
+                        "wrong number of keys; expected 1 to 16 distinct keys");
+    assert_non_null(strstr(ticketing_acquire_problem(&spaced, 1, &TIMES), "no spaces"));
     ticketing_broker_free(broker);
 }
 

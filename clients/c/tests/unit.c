@@ -174,7 +174,7 @@ static void a_server_name_needs_tls(void **state) {
     assert_int_equal(ticketing_broker_new(options, &broker), TICKETING_ERROR_INVALID_INPUT);
     assert_int_equal(ticketing_broker_new_polled(options, &broker), TICKETING_ERROR_INVALID_INPUT);
     assert_null(broker);
-    assert_non_null(strstr(ticketing_options_error(options), "server name \"locks.example\" without TLS"));
+    assert_non_null(strstr(ticketing_options_error(options), "server name \"locks.example\" is set without TLS"));
     /* The order of the settings does not matter. */
     assert_int_equal(ticketing_options_set_tls_insecure(options), TICKETING_OK);
     assert_int_equal(ticketing_broker_new(options, &broker), TICKETING_OK);
@@ -190,8 +190,8 @@ static void an_expired_ca_asks_for_a_restart(void **state) {
     SSL_CTX_set_verify(context, SSL_VERIFY_PEER, NULL);
     assert_true(tls_start(&session, context, "locks.example", 1));
     SSL_set_verify_result(session.ssl, X509_V_ERR_CERT_HAS_EXPIRED);
-    assert_non_null(strstr(tls_failure(&session, text, sizeof text),
-                           "or that of its authority; restart this program after changing its CA file"));
+    assert_non_null(
+        strstr(tls_failure(&session, text, sizeof text), "or its CA; restart this program after changing its CA file"));
     tls_end(&session);
     SSL_CTX_free(context);
 }
