@@ -224,13 +224,13 @@ TEST_F(BrokerTest, InvalidInputIsRejected) {
         ticketing::Options("a:1").fingerprint("00");
         FAIL() << "not refused";
     } catch (const ticketing::InvalidInput &refused) {
-        EXPECT_STREQ(refused.what(), "fingerprint \"00\": it must be 64 hexadecimal digits, as the server prints it");
+        EXPECT_STREQ(refused.what(), "fingerprint \"00\": it must be 64 hexadecimal digits, as printed by the server");
     }
     try {
         (void)broker_.acquire("a b", times);
         FAIL() << "not refused";
     } catch (const ticketing::InvalidInput &refused) {
-        EXPECT_STREQ(refused.what(), "a key is 1 to 128 bytes of UTF-8 without space, LF and CR");
+        EXPECT_STREQ(refused.what(), "a key must be 1 to 128 bytes of UTF-8, with no spaces or line breaks");
     }
 }
 
@@ -424,7 +424,7 @@ TEST_F(BrokerTest, ARefusedOrInvalidLongHoldThrows) {
             (void)broker_.hold("k", times, seconds(bound));
             FAIL() << "accepted " << bound;
         } catch (const ticketing::InvalidInput &failure) {
-            EXPECT_STREQ(failure.what(), "hold_max: it must be whole seconds, from the lease to 30 days");
+            EXPECT_STREQ(failure.what(), "hold_max: it must be a whole number of seconds, from the lease to 30 days");
         }
     }
     broker_.close();
