@@ -44,7 +44,7 @@ namespace Ticketing.DistributedLock
             TimeSpan timeout = exact - TimeSpan.FromTicks(exact.Ticks % TimeSpan.TicksPerMillisecond);
             return timeout == Timeout.InfiniteTimeSpan || (timeout >= TimeSpan.Zero && timeout <= TimeoutMax)
                 ? timeout
-                : throw new ArgumentOutOfRangeException(nameof(timeout), timeout, $"give 0 to {TimeoutMax}, or Timeout.InfiniteTimeSpan");
+                : throw new ArgumentOutOfRangeException(nameof(timeout), timeout, $"expected 0 to {TimeoutMax}, or Timeout.InfiniteTimeSpan");
         }
 
         private async Task<IDistributedSynchronizationHandle> Demand(TimeSpan timeout, bool isBlocking, CancellationToken cancellationToken) =>

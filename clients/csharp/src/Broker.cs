@@ -106,7 +106,7 @@ namespace Ticketing
             bool isEndless = timeout == Timeout.InfiniteTimeSpan || timeout.TotalMilliseconds > uint.MaxValue;
             if (timeout.TotalMilliseconds <= -1 && !isEndless)
             {
-                throw new ArgumentOutOfRangeException(nameof(timeout), timeout, "give 0 or more, or Timeout.InfiniteTimeSpan");
+                throw new ArgumentOutOfRangeException(nameof(timeout), timeout, "expected 0 or more, or Timeout.InfiniteTimeSpan");
             }
 
             using (var enough = CancellationTokenSource.CreateLinkedTokenSource(closing.Token, cancellationToken))

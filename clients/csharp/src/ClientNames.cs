@@ -36,7 +36,7 @@ namespace Ticketing
                 if (!condition)
                 {
                     throw new InvalidInputException(
-                        $"{source}: {problem}; give a client name of 1 to {Limits.ClientNameSizeBytesMax} bytes of UTF-8, "
+                        $"{source}: {problem}; use a client name of 1 to {Limits.ClientNameSizeBytesMax} bytes of UTF-8, "
                         + "or off to send no name");
                 }
             }

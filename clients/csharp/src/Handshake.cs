@@ -49,7 +49,7 @@ namespace Ticketing
         private const int NonceOffset = 12;
         private const ushort Version = 3;
         private const string ModeRemedy =
-            "give one address for a single server, or those of all nodes of a cluster with its fingerprint";
+            "use one address for a single server, or those of all nodes of a cluster with its fingerprint";
 
         private static readonly byte[] Magic = Encoding.ASCII.GetBytes("TCKCLI3\0");
         private static readonly byte[] ProofDomain = Encoding.ASCII.GetBytes("TCK/CLIENT/AUTH3");

@@ -27,15 +27,15 @@ namespace Ticketing
             }
             catch (EncoderFallbackException cause)
             {
-                throw new InvalidInputException("a key is valid Unicode; this one has a lone surrogate", cause);
+                throw new InvalidInputException("a key must be valid Unicode; this one has a lone surrogate", cause);
             }
 
             if (bytes.Length < 1 || bytes.Length > Limits.KeySizeBytesMax || key.AsSpan().IndexOfAny(' ', '\n', '\r') >= 0)
             {
                 string start = key.Substring(0, Math.Min(key.Length, Limits.KeySizeBytesMax));
                 throw new InvalidInputException(
-                    $"key \"{Escaped(start)}\" ({bytes.Length} bytes): a key is 1 to {Limits.KeySizeBytesMax} bytes of UTF-8 "
-                    + "without space, LF and CR; Broker.KeyForName turns any name into a key");
+                    $"key \"{Escaped(start)}\" ({bytes.Length} bytes): a key must be 1 to {Limits.KeySizeBytesMax} bytes of "
+                    + "UTF-8, with no spaces or line breaks; Broker.KeyForName turns any name into a key");
             }
 
             return bytes;
@@ -58,7 +58,7 @@ namespace Ticketing
             if (sorted.Count < 1 || sorted.Count > Limits.SetKeyCountMax)
             {
                 throw new InvalidInputException(
-                    $"a key set of {sorted.Count}: give 1 to {Limits.SetKeyCountMax} distinct keys");
+                    $"the key set has {sorted.Count} keys; expected 1 to {Limits.SetKeyCountMax} distinct keys");
             }
 
             var result = new byte[sorted.Count][];
@@ -104,11 +104,11 @@ namespace Ticketing
         {
             try
             {
-                return name.Length > 0 ? Strict.GetBytes(name) : throw new InvalidInputException("the lock's name is empty; give one");
+                return name.Length > 0 ? Strict.GetBytes(name) : throw new InvalidInputException("the lock's name must not be empty");
             }
             catch (EncoderFallbackException cause)
             {
-                throw new InvalidInputException("the lock's name has a lone surrogate; give valid Unicode", cause);
+                throw new InvalidInputException("the lock's name contains a lone surrogate; it must be valid Unicode", cause);
             }
         }
 

@@ -142,7 +142,7 @@ namespace Ticketing
 
             Target target = Origin
                 .And(given, part => new InvalidInputException(
-                    $"the option {part} contradicts the URL or the environment; give this setting in one place"))
+                    $"the {part} option contradicts the URL or the environment; set it in only one place"))
                 .Checked();
 
             var completed = (BrokerOptions)MemberwiseClone();
@@ -194,7 +194,7 @@ namespace Ticketing
             if (budget < TimeSpan.Zero || budget >= lease)
             {
                 throw new InvalidInputException(
-                    $"work budget {budget}: it must be from 0 to less than the lease of {lease}");
+                    $"work budget {budget}: it must be at least 0 and less than the lease of {lease}");
             }
 
             WaitSeconds = RoundedUp(wait);
@@ -233,7 +233,7 @@ namespace Ticketing
                 || holdMax > TimeSpan.FromSeconds(Limits.HoldSecondsMax))
             {
                 throw new InvalidInputException(
-                    $"holdMax {holdMax}: it must be whole seconds, from the lease of {lease} to 30 days");
+                    $"holdMax {holdMax}: it must be a whole number of seconds, from the lease of {lease} to 30 days");
             }
 
             var copy = (AcquireOptions)MemberwiseClone();
@@ -293,14 +293,16 @@ namespace Ticketing
             {
                 // Don't quote the address in the error, because it may contain a token.
                 throw new InvalidInputException(
-                    "an address is a URL, or a part of one; give the URL to Broker.FromUrl or BrokerOptions.WithUrl");
+                    "an address must be host:port, not a URL or part of one; "
+                    + "pass a URL to Broker.FromUrl or BrokerOptions.WithUrl");
             }
 
             address = address.Trim();
             if (address.Contains(';'))
             {
                 throw new InvalidInputException(
-                    $"address \"{Keys.Escaped(address)}\" has a ;: give each address by itself, or in a URL with a comma between them");
+                    $"address \"{Keys.Escaped(address)}\" contains a semicolon; "
+                    + "pass each address separately, or use a URL with commas between them");
             }
 
             Match match = Form.Match(address);
@@ -315,8 +317,8 @@ namespace Ticketing
                 || (isSix && !(IPAddress.TryParse(host, out IPAddress six) && six.AddressFamily == AddressFamily.InterNetworkV6)))
             {
                 throw new InvalidInputException(
-                    $"address \"{Keys.Escaped(address)}\" is invalid; write it as host or host:port, "
-                    + $"and an IPv6 address in brackets, as [::1] or [::1]:{Limits.PortDefault}");
+                    $"address \"{Keys.Escaped(address)}\" is invalid; expected host or host:port, "
+                    + $"with an IPv6 address in brackets, such as [::1] or [::1]:{Limits.PortDefault}");
             }
 
             return new Endpoint(hasPort ? address : $"{address}:{port}", host, port);
@@ -334,8 +336,8 @@ namespace Ticketing
             if (fingerprint is null ? count != 1 : count != 3 && count != 5)
             {
                 throw new InvalidInputException(
-                    $"{count} addresses and {(fingerprint is null ? "no" : "a")} fingerprint: give 1 address and no fingerprint "
-                    + "for a single server, or 3 or 5 addresses and a fingerprint for a cluster");
+                    $"{count} addresses and {(fingerprint is null ? "no" : "a")} fingerprint: expected 1 address and no "
+                    + "fingerprint for a single server, or 3 or 5 addresses and a fingerprint for a cluster");
             }
 
             Identity = fingerprint is null ? Identity.Single() : Identity.Member(count, fingerprint);
@@ -370,7 +372,7 @@ namespace Ticketing
             if (!Regex.IsMatch(text, @"\A[0-9a-fA-F]{64}\z"))
             {
                 throw new InvalidInputException(
-                    $"fingerprint \"{Keys.Escaped(text)}\": it must be 64 hexadecimal digits, as the server prints it");
+                    $"fingerprint \"{Keys.Escaped(text)}\": it must be 64 hexadecimal digits, as printed by the server");
             }
 
             var bytes = new byte[32];
@@ -393,7 +395,7 @@ namespace Ticketing
                 return remote is null
                     ? Array.Empty<byte>()
                     : throw new InvalidInputException(
-                        $"{address} without a token: give the server's client token; "
+                        $"{address} cannot be used without a token: set the server's client token; "
                         + "only loopback addresses work without one");
             }
 

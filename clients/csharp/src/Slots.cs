@@ -39,7 +39,7 @@ namespace Ticketing
             {
                 throw new IOException(
                     $"handshake: {connection.Address} and {other.Address} both have slot {slot}; "
-                    + "give the address of each node once");
+                    + "list the address of each node once");
             }
 
             holders[slot] = connection;

@@ -104,9 +104,9 @@ namespace Ticketing
             if (isCluster == (Fingerprint is null))
             {
                 throw new InvalidInputException(isCluster
-                    ? "a cluster without a fingerprint: add ?fingerprint= to the URL or set TICKETING_FINGERPRINT, "
+                    ? "a cluster needs a fingerprint; add ?fingerprint= to the URL or set TICKETING_FINGERPRINT, "
                         + "with the 64 digits that the servers print"
-                    : "a single server has no fingerprint: remove it, or give the addresses of all 3 or 5 nodes");
+                    : "a single server has no fingerprint; remove it, or list all 3 or 5 nodes");
             }
 
             return this;

@@ -52,12 +52,12 @@ namespace Ticketing
 
         internal string[] Addresses(string list)
         {
-            Require(!list.Contains(';'), "it has a ; between hosts; separate them with a comma");
+            Require(!list.Contains(';'), "it contains a semicolon between hosts; separate them with commas");
             string[] addresses = list.Split(',').Select(address => Address(Texts.WithoutOuterBlanks(address))).ToArray();
             int count = addresses.Length;
             Require(
                 count == 1 || count == 3 || count == 5,
-                $"it has {count} hosts; give 1 for a single server, or 3 or 5 for a cluster");
+                $"it has {count} hosts; expected 1 for a single server, or 3 or 5 for a cluster");
             return addresses;
         }
 
@@ -65,7 +65,7 @@ namespace Ticketing
         {
             Require(
                 text.Length == 64 && text.All(Uri.IsHexDigit),
-                "the fingerprint must be 64 hexadecimal digits, as the server prints it");
+                "the fingerprint must be 64 hexadecimal digits, as printed by the server");
             return text.ToLowerInvariant();
         }
 
@@ -77,12 +77,12 @@ namespace Ticketing
             Require(url.Success, "it must begin with ticketing:// or, for TLS, with ticketings://");
             Require(
                 !url.Value.Any(next => next == '#' || next == ' ' || char.IsControl(next)),
-                "it has a #, a space or a control character; write # as %23, a space as %20, and so on");
-            Require(url.Groups["path"].Length <= 1, "it has a path; remove that, and write a / in the token as %2F");
+                "it contains a #, a space or a control character; escape # as %23, a space as %20, and so on");
+            Require(url.Groups["path"].Length <= 1, "it contains a path; remove it, or escape any / in the token as %2F");
 
             string authority = url.Groups["authority"].Value;
             int at = authority.LastIndexOf('@');
-            Require(at != 0, "the token before the @ is empty; give the server's client token, or remove the @");
+            Require(at != 0, "the token before the @ is empty; add the token, or remove the @");
             var target = new Target
             {
                 Token = at < 0 ? null : Token(Decoded(authority.Substring(0, at), "the token")),
@@ -97,8 +97,8 @@ namespace Ticketing
 
             Require(
                 target.Tls != TlsMode.Off || (target.Ca ?? target.ServerName) is null,
-                "ca and server_name need TLS; begin it with ticketings://, or remove them");
-            Require(target.Token is null || target.TokenFile is null, "it has a token and token_file; remove one");
+                "ca and server_name need TLS; start the URL with ticketings://, or remove them");
+            Require(target.Token is null || target.TokenFile is null, "it contains both a token and token_file; remove one of them");
             target.Fingerprint = parameters.TryGetValue("fingerprint", out string digits) ? Fingerprint(Texts.Cleaned(digits)) : null;
             return target;
         }
@@ -114,7 +114,7 @@ namespace Ticketing
         private string ServerName(string name) =>
             name.Length > 0 && !Texts.HasBlank(name)
                 ? name
-                : throw Fault("server_name is empty or has a blank; give a name that the server's certificate has");
+                : throw Fault("server_name is empty or contains whitespace; use a name from the certificate");
 
         private string Address(string address)
         {
@@ -127,17 +127,17 @@ namespace Ticketing
             string[] parts = address.Split(':');
             Require(
                 parts.Length <= 2 && !address.Contains('[') && !address.Contains(']'),
-                "a host is invalid; write an IPv6 address, and nothing else, in brackets, as [::1]:5225");
+                "a host is invalid; put IPv6 addresses (and only those) in brackets: [::1]:5225");
             Require(
                 Regex.IsMatch(parts[0], @"\A[A-Za-z0-9._-]+\z"),
-                "a host is missing or invalid; write a name of letters, digits, '.', '-' and '_'");
+                "a host is missing or invalid; expected an IP address, or a name made of letters, digits, '.', '-' and '_'");
             return $"{parts[0]}:{Port(parts.ElementAtOrDefault(1))}";
         }
 
         private int Port(string? digits) =>
             digits is null ? Limits.PortDefault
             : ushort.TryParse(digits, NumberStyles.None, CultureInfo.InvariantCulture, out ushort port) && port > 0 ? port
-            : throw Fault($"a port is invalid; give 1 to 65535, or none for {Limits.PortDefault}");
+            : throw Fault($"a port is invalid; expected a number from 1 to 65535, or omit it to use {Limits.PortDefault}");
 
         private Dictionary<string, string> Parameters(string query)
         {
@@ -148,9 +148,9 @@ namespace Ticketing
                 string name = parts[0];
                 Require(
                     Known.Contains(name),
-                    $"a parameter is unknown; use only {string.Join(", ", Known)}; a token stands before @, with %3F for ?");
-                Require(!parameters.ContainsKey(name), $"it has the parameter {name} twice; remove one");
-                Require(parts.Length == 2 && parts[1].Length > 0, $"the parameter {name} is empty; give it a value, or remove it");
+                    $"unknown parameter; expected one of {string.Join(", ", Known)}. A token goes before @, with any ? escaped as %3F");
+                Require(!parameters.ContainsKey(name), $"the parameter {name} appears twice; remove one");
+                Require(parts.Length == 2 && parts[1].Length > 0, $"the parameter {name} is empty; set a value, or remove it");
 
                 parameters[name] = Decoded(parts[1], "the parameter " + name);
             }
@@ -160,7 +160,7 @@ namespace Ticketing
 
         private string Decoded(string text, string part)
         {
-            Require(!Regex.IsMatch(text, "%(?![0-9a-fA-F]{2})"), $"{part} has a % without two hexadecimal digits; write % as %25");
+            Require(!Regex.IsMatch(text, "%(?![0-9a-fA-F]{2})"), $"{part} contains an invalid % escape; write a literal % as %25");
             try
             {
                 // Escape + first, because WebUtility would decode it as a space.
@@ -176,7 +176,7 @@ namespace Ticketing
                 // Invalid UTF-8 falls through to the error below.
             }
 
-            throw Fault($"{part} must be UTF-8 without a zero; check its escapes");
+            throw Fault($"{part} must be UTF-8 with no NUL bytes; check its percent-encoding");
         }
     }
 }

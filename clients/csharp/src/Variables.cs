@@ -63,7 +63,7 @@ namespace Ticketing
         };
 
         private static string Filled(Url parser, string text) =>
-            text.Length > 0 ? text : throw parser.Fault("it is empty; give it a value, or remove it");
+            text.Length > 0 ? text : throw parser.Fault("it is empty; set a value, or remove it");
 
         private static Exception Both(string one, string other, string fault) =>
             new InvalidInputException($"{one} and {other} {fault}; remove one");

@@ -56,7 +56,7 @@ namespace Ticketing.Tests
         [Test]
         public async Task AnotherAuthorityIsRefused()
         {
-            string unsigned = "TLS: no authority of the CA file signed the server's certificate; ";
+            string unsigned = "TLS: the server's certificate is not signed by a trusted CA; ";
             Assert.That(await Attempt(TlsOptions.CaFile(Pem("other"))), Does.StartWith("NotConnected").And.Contains(unsigned));
             string untrusted = "TLS: the server's certificate is not trusted: ";
             Assert.That(await Attempt(TlsOptions.SystemRoots()), Does.StartWith("NotConnected").And.Contains(untrusted).And.Contains("CA file"));
@@ -66,7 +66,7 @@ namespace Ticketing.Tests
         public async Task AnotherHostNameIsRefused()
         {
             TlsOptions tls = TlsOptions.CaFile(Pem("ca")).WithServerName("elsewhere.test");
-            string wrong = "TLS: the server's certificate is for another name; ";
+            string wrong = "TLS: the server's certificate is for a different name; ";
             Assert.That(await Attempt(tls), Does.StartWith("NotConnected").And.Contains(wrong));
         }
 

@@ -54,7 +54,7 @@ namespace Ticketing.Testing
             {
                 throw new InvalidOperationException(
                     $"cannot run {program}; install it on the PATH, such as with `pip install ticketing-server`, "
-                    + "or name it in TicketingServerOptions.Program",
+                    + "or set its path in TicketingServerOptions.Program",
                     cause);
             }
 

@@ -20,6 +20,6 @@ namespace Ticketing.Testing
         internal string Arguments() =>
             Nodes == 1 || Nodes == 3 || Nodes == 5
                 ? $"dev --stop-with-input --nodes {Nodes}" + (Tls ? " --tls" : "") + (LongHolds ? " --long-holds" : "")
-                : throw new ArgumentException($"{Nodes} nodes: give 1 for a single server, or 3 or 5 for a cluster");
+                : throw new ArgumentException($"{Nodes} nodes: expected 1 for a single server, or 3 or 5 for a cluster");
     }
 }
