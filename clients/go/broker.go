@@ -64,7 +64,7 @@ func Open(address string, options ...Option) (*Broker, error) {
 // ErrInvalidInput.
 func OpenCluster(fingerprint Fingerprint, addresses []string, options ...Option) (*Broker, error) {
 	if len(addresses) != 3 && len(addresses) != 5 {
-		return nil, invalidf("a cluster with %d addresses: give the addresses of all 3 or 5 nodes", len(addresses))
+		return nil, invalidf("a cluster with %d addresses: expected the addresses of all 3 or 5 nodes", len(addresses))
 	}
 	settings, err := newSettings(addresses, Domain{true, fingerprint}, options)
 	if err != nil {

@@ -44,7 +44,7 @@ func clientNameOfProcess() (string, error) {
 func (s source) parseClientName(text string) (string, error) {
 	name := cleaned(text)
 	if name == "" || len(name) > wire.ClientNameSizeBytesMax || !utf8.ValidString(name) || strings.Contains(name, "://") {
-		return "", s.fault("a client name is 1 to %d bytes of UTF-8 and not a URL; give such a name, or %s to send no name",
+		return "", s.fault("a client name must be 1 to %d bytes of UTF-8 and not a URL; change it, or use %s to send no name",
 			wire.ClientNameSizeBytesMax, clientNameOff)
 	}
 

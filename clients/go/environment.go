@@ -66,7 +66,7 @@ func (e environment) withoutURL() (t target, err error) {
 			return ""
 		}
 		if text = clean(text); isSet && text == "" {
-			err = name.fault("it is empty; give its value, or remove the variable")
+			err = name.fault("it is empty; set a value, or remove the variable")
 		}
 		if name != variableToken && strings.Contains(text, "://") {
 			err = name.fault("it is a URL; set %s instead", variableURL)

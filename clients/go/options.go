@@ -24,7 +24,7 @@ func ParseFingerprint(digits string) (Fingerprint, error) {
 	var fingerprint Fingerprint
 	decoded, err := hex.DecodeString(strings.TrimSpace(digits))
 	if err != nil || len(decoded) != len(fingerprint) {
-		return fingerprint, invalidf("fingerprint %q: it must be %d hexadecimal digits, as the server prints it",
+		return fingerprint, invalidf("fingerprint %q: it must be %d hexadecimal digits, as printed by the server",
 			digits, 2*len(fingerprint))
 	}
 
@@ -76,7 +76,7 @@ func WithToken(token []byte) Option {
 	token = bytes.TrimSuffix(bytes.TrimSuffix(token, []byte("\n")), []byte("\r"))
 	return func(s *settings) error {
 		if len(token) < wire.TokenSizeBytesMin || len(token) > wire.TokenSizeBytesMax {
-			return invalidf("token: the token has %d bytes; give the server's client token, %d to %d bytes",
+			return invalidf("token: the token has %d bytes; use the server's client token, which must be %d to %d bytes",
 				len(token), wire.TokenSizeBytesMin, wire.TokenSizeBytesMax)
 		}
 		s.token = append([]byte(nil), token...)
@@ -143,10 +143,10 @@ func newSettings(addresses []string, domain Domain, options []Option) (*settings
 	for i, address := range s.addresses {
 		// Reject a URL first, because it may contain a token and the errors below quote the address.
 		if strings.Contains(address, ":/") || strings.ContainsAny(address, "@?") {
-			return nil, invalidf("an address is host:port; give a URL to FromURL")
+			return nil, invalidf("an address must be host:port, not a URL; pass a URL to FromURL")
 		}
 		if strings.Contains(address, ";") {
-			return nil, invalidf("address %q: %s, and give each to OpenCluster by itself", address, semicolonFault)
+			return nil, invalidf("address %q: %s, and pass each one to OpenCluster separately", address, semicolonFault)
 		}
 
 		address = withPort(strings.TrimSpace(address))
@@ -156,7 +156,7 @@ func newSettings(addresses []string, domain Domain, options []Option) (*settings
 			return nil, invalid(err)
 		}
 		if len(s.token) == 0 && !isLoopback(host) {
-			return nil, invalidf("address %s without a token: give the server's client token; "+
+			return nil, invalidf("address %s cannot be used without a token: set the server's client token; "+
 				"only loopback addresses work without one", address)
 		}
 	}
@@ -175,7 +175,7 @@ func withPort(address string) string {
 }
 
 func splitAddress(address string) (host string, err error) {
-	const remedy = "write it as host:port or [ipv6]:port"
+	const remedy = "expected host:port or [ipv6]:port"
 	if ip, err := netip.ParseAddr(address); err == nil && ip.Is6() {
 		return "", fmt.Errorf("address %q: put an IPv6 address in brackets, such as [::1]:%s", address, portDefault)
 	}

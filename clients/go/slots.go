@@ -36,7 +36,7 @@ func (s *slots) claim(c *connection, slot uint8, serves bool) error {
 	}
 
 	if s.serving[slot] {
-		return fmt.Errorf("handshake: %s and %s both answer as slot %d; give the address of each node once",
+		return fmt.Errorf("handshake: %s and %s both answer as slot %d; list the address of each node once",
 			s.owners[slot].Load().address, c.address, slot)
 	}
 

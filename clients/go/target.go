@@ -123,11 +123,11 @@ func (t target) check(given *settings) error {
 
 	switch isCluster := len(t.addresses) > 1; {
 	case isCluster && !t.domain.cluster:
-		return t.source.fault("a cluster needs a fingerprint; give the one that `ticketing-server cluster new` printed")
+		return t.source.fault("a cluster needs a fingerprint; use the one that `ticketing-server cluster new` printed")
 	case !isCluster && t.domain.cluster:
-		return t.source.fault("a single server has no fingerprint; remove it, or give the hosts of all nodes")
+		return t.source.fault("a single server has no fingerprint; remove it, or list all nodes")
 	case t.token == "" && t.tokenFile == "" && given.token == nil && slices.ContainsFunc(t.addresses, isRemote):
-		return t.source.fault("a host without a token; give the server's client token: " +
+		return t.source.fault("a remote host cannot be used without a token: set the server's client token; " +
 			"only loopback addresses work without one")
 	case given.token != nil && t.hasOtherToken(string(given.token)):
 		return errContradicts("WithToken")
@@ -152,7 +152,7 @@ func (t target) hasOtherToken(token string) bool {
 }
 
 func errContradicts(option string) error {
-	return invalidf("%s contradicts the URL or the environment; give the setting in one place", option)
+	return invalidf("%s contradicts the URL or the environment; set it in only one place", option)
 }
 
 func withoutLineEnd(token string) string {

@@ -60,15 +60,15 @@ func (s source) parseCleanedURL(text string) (target, error) {
 	case scheme == nil:
 		return target{}, s.fault("it must begin with ticketing://, or with ticketings:// for TLS")
 	case strings.Contains(text, "#"):
-		return target{}, s.fault("it has a #; write it as %%23")
+		return target{}, s.fault("it contains a #; escape it as %%23")
 	case strings.Contains(text, " ") || strings.ContainsFunc(text, unicode.IsControl):
-		return target{}, s.fault("it has a space or a control character; remove it, or write it as %%20 and so on")
+		return target{}, s.fault("it contains a space or a control character; remove it, or escape it (a space is %%20)")
 	}
 
 	location, query, _ := strings.Cut(text[len(scheme[0]):], "?")
 	authority, path, _ := strings.Cut(location, "/")
 	if path != "" {
-		return target{}, s.fault("it has a path; remove it, or write a / in the token as %%2F")
+		return target{}, s.fault("it contains a path; remove it, or escape any / in the token as %%2F")
 	}
 
 	t := target{source: s, tls: tlsOff}
@@ -96,11 +96,11 @@ func (s source) parseCleanedURL(text string) (target, error) {
 	t.serverName = cleaned(values["server_name"])
 	switch {
 	case values["server_name"] != "" && (t.serverName == "" || strings.ContainsFunc(t.serverName, isBlank)):
-		return target{}, s.fault("server_name is blank or has a blank; give the name in the server's certificate")
+		return target{}, s.fault("server_name is empty or contains whitespace; use a name from the certificate")
 	case t.tls == tlsOff && (t.ca != "" || t.serverName != ""):
-		return target{}, s.fault("ca and server_name need TLS; begin the URL with ticketings://")
+		return target{}, s.fault("ca and server_name need TLS; start the URL with ticketings://")
 	case t.token != "" && t.tokenFile != "":
-		return target{}, s.fault("it has a token and token_file; give only one")
+		return target{}, s.fault("it contains both a token and token_file; remove one of them")
 	}
 
 	if digits, isGiven := values["fingerprint"]; isGiven {
@@ -123,7 +123,7 @@ func (s source) parseHosts(hosts []string) (addresses []string, err error) {
 	}
 
 	if count := len(hosts); count != 1 && count != 3 && count != 5 {
-		return nil, s.fault("it has %d hosts; give 1 for a single server, or all 3 or 5 of a cluster", count)
+		return nil, s.fault("it has %d hosts; expected 1 for a single server, or 3 or 5 for a cluster", count)
 	}
 	return addresses, nil
 }
@@ -137,10 +137,10 @@ func (s source) parseHost(text string) (string, error) {
 		isValid = err == nil && ip.Is6()
 		port, hasPort = strings.CutPrefix(parts[2], ":")
 	} else if isValid && !urlName.MatchString(host) {
-		return "", s.fault("a host is missing or invalid; write it with letters, digits, '.', '-' and '_'")
+		return "", s.fault("a host is missing or invalid; expected an IP address, or a name made of letters, digits, '.', '-' and '_'")
 	}
 	if !isValid {
-		return "", s.fault("a host is invalid; put an IPv6 address in brackets, and nothing else: [::1]:%s", portDefault)
+		return "", s.fault("a host is invalid; put IPv6 addresses (and only those) in brackets: [::1]:%s", portDefault)
 	}
 
 	if !hasPort {
@@ -148,7 +148,7 @@ func (s source) parseHost(text string) (string, error) {
 	}
 	number, err := strconv.ParseUint(port, 10, 16)
 	if err != nil || number == 0 {
-		return "", s.fault("a port is invalid; give a number from 1 to 65535")
+		return "", s.fault("a port is invalid; expected a number from 1 to 65535")
 	}
 	return host + ":" + strconv.FormatUint(number, 10), nil
 }
@@ -163,10 +163,10 @@ func (s source) parseQuery(query string) (values map[string]string, err error) {
 		name, value, _ := strings.Cut(pair, "=")
 		switch {
 		case !slices.Contains(urlParameters, name):
-			return nil, s.fault("a parameter is unknown; use %s; a token stands before @, with %%3F for ?",
+			return nil, s.fault("unknown parameter; expected one of %s. A token goes before @, with any ? escaped as %%3F",
 				strings.Join(urlParameters, ", "))
 		case values[name] != "":
-			return nil, s.fault("%s stands twice; give it once", name)
+			return nil, s.fault("%s appears twice; remove one", name)
 		}
 		if values[name], err = s.decode(name, value); err != nil {
 			return nil, err
@@ -180,11 +180,11 @@ func (s source) decode(part, text string) (string, error) {
 	value, err := url.PathUnescape(text) // Don't pass this error on, because it quotes part of the text.
 	switch {
 	case text == "":
-		return "", s.fault("%s is empty; give its value, or remove it", part)
+		return "", s.fault("%s is empty; set a value, or remove it", part)
 	case err != nil:
-		return "", s.fault("%s has a %% without two hexadecimal digits; write a %% as %%25", part)
+		return "", s.fault("%s contains an invalid %% escape; write a literal %% as %%25", part)
 	case !utf8.ValidString(value) || strings.Contains(value, "\x00"):
-		return "", s.fault("%s is not UTF-8 without a zero; correct its escapes", part)
+		return "", s.fault("%s must be UTF-8 with no NUL bytes; check its percent-encoding", part)
 	}
 	return value, nil
 }
@@ -192,7 +192,7 @@ func (s source) decode(part, text string) (string, error) {
 func (s source) parseDomain(digits string) (Domain, error) {
 	fingerprint, err := ParseFingerprint(digits) // Don't pass this error on, because it quotes the digits.
 	if err != nil || len(digits) != 2*len(fingerprint) {
-		return Domain{}, s.fault("the fingerprint must be %d hexadecimal digits, as the server prints it", 2*len(fingerprint))
+		return Domain{}, s.fault("the fingerprint must be %d hexadecimal digits, as printed by the server", 2*len(fingerprint))
 	}
 	return Domain{true, fingerprint}, nil
 }

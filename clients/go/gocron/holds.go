@@ -86,7 +86,7 @@ func newHolds(broker *ticketing.Broker, options Options) (holds, error) {
 
 func checkTime(name string, value, least, most time.Duration) error {
 	if value < least || value > most || value%time.Second != 0 {
-		return fmt.Errorf("%w: %s %v: it must be whole seconds, from %v to %v", ticketing.ErrInvalidInput, name, value, least, most)
+		return fmt.Errorf("%w: %s %v: it must be a whole number of seconds, from %v to %v", ticketing.ErrInvalidInput, name, value, least, most)
 	}
 	return nil
 }

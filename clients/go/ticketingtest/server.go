@@ -76,7 +76,7 @@ func New(options ...Option) (*Server, error) {
 	case 3, 5:
 		arguments = append(arguments, "--nodes", strconv.Itoa(s.nodes))
 	default:
-		return nil, fmt.Errorf("%w: %d nodes: give 1 for a single server, or 3 or 5 for a cluster",
+		return nil, fmt.Errorf("%w: %d nodes: expected 1 for a single server, or 3 or 5 for a cluster",
 			ticketing.ErrInvalidInput, s.nodes)
 	}
 	if s.tls {

@@ -13,7 +13,7 @@ func CheckKey(key string) error {
 		!strings.ContainsAny(key, " \n\r") && utf8.ValidString(key) {
 		return nil
 	}
-	return fmt.Errorf("key %q (%d bytes): a key is %d to %d bytes of UTF-8 without space, LF and CR; "+
+	return fmt.Errorf("key %q (%d bytes): a key must be %d to %d bytes of UTF-8, with no spaces or line breaks; "+
 		"KeyForName turns a name into a valid key",
 		key[:min(len(key), KeySizeBytesMax)], len(key), KeySizeBytesMin, KeySizeBytesMax)
 }
@@ -37,7 +37,7 @@ func KeySet(keys []string) ([]string, error) {
 	}
 
 	if len(unique) < 1 || len(unique) > SetKeyCountMax {
-		return nil, fmt.Errorf("a key set of %d: give 1 to %d distinct keys", len(unique), SetKeyCountMax)
+		return nil, fmt.Errorf("the key set has %d keys; expected 1 to %d distinct keys", len(unique), SetKeyCountMax)
 	}
 	return unique, nil
 }
