@@ -81,7 +81,8 @@ public final class AcquireOptions {
         Objects.requireNonNull(budget, "budget");
         if (budget.isNegative() || budget.compareTo(Duration.ofSeconds(leaseSeconds)) >= 0) {
             throw new TicketingException.InvalidInput(
-                    "work budget " + budget + ": it must be from 0 to less than the lease of " + leaseSeconds + " s");
+                    "work budget " + budget + ": it must be at least 0 and less than the lease of "
+                            + leaseSeconds + " s");
         }
         return new AcquireOptions(waitSeconds, isLongWait, leaseSeconds, budget, holdSeconds);
     }
@@ -99,7 +100,7 @@ public final class AcquireOptions {
         long seconds = Objects.requireNonNull(holdMax, "holdMax").toSeconds();
         if (holdMax.toNanosPart() != 0 || seconds < leaseSeconds || seconds > Limits.HOLD_SECONDS_MAX) {
             throw new TicketingException.InvalidInput("longest hold " + holdMax
-                    + ": it must be whole seconds, from the lease of " + leaseSeconds + " s to 30 days");
+                    + ": it must be a whole number of seconds, from the lease of " + leaseSeconds + " s to 30 days");
         }
         return new AcquireOptions(waitSeconds, isLongWait, leaseSeconds, budget, (int) seconds);
     }

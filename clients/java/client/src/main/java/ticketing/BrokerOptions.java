@@ -68,12 +68,12 @@ public final class BrokerOptions {
                 .toList();
         if (endpoints.size() != 3 && endpoints.size() != 5) {
             throw new TicketingException.InvalidInput(
-                    "a cluster with " + endpoints.size() + " addresses: give those of all 3 or 5 nodes");
+                    "a cluster with " + endpoints.size() + " addresses: expected the addresses of all 3 or 5 nodes");
         }
         String digits = fingerprint.strip();
         if (!digits.matches("[0-9a-fA-F]{64}")) {
             throw new TicketingException.InvalidInput("fingerprint \"" + Keys.escaped(fingerprint)
-                    + "\": it must be 64 hexadecimal digits, as the server prints it");
+                    + "\": it must be 64 hexadecimal digits, as printed by the server");
         }
         return of(endpoints, HexFormat.of().parseHex(digits));
     }
@@ -244,7 +244,7 @@ public final class BrokerOptions {
         return origin == null
                 ? given
                 : origin.and(given, part -> new TicketingException.InvalidInput(
-                        method + " contradicts the URL or the environment; give this setting in one place"));
+                        method + " contradicts the URL or the environment; set it in only one place"));
     }
 
     /** Checks options that depend on each other. */
@@ -254,7 +254,7 @@ public final class BrokerOptions {
             endpoints.stream().filter(endpoint -> !endpoint.isLoopback()).findFirst().ifPresent(remote -> {
                 // In a URL that lacks its host, the token stands in that place.
                 String address = origin == null ? "address " + remote.host() : "a remote host";
-                throw new TicketingException.InvalidInput(address + " without a token: give the "
+                throw new TicketingException.InvalidInput(address + " cannot be used without a token: set the "
                         + "server's client token; only loopback addresses work without one");
             });
         }

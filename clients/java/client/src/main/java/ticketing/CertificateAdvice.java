@@ -25,15 +25,15 @@ final class CertificateAdvice {
                         + "; restart this program after changing its CA file";
             }
             if (cause instanceof CertPathBuilderException) {
-                return ": no trusted authority vouches for the server's certificate; "
-                        + "put the authority that issued it in the CA file, and let the server send its whole chain";
+                return ": the server's certificate is not signed by a trusted CA; "
+                        + "put the CA that issued it in the CA file, and let the server send its whole chain";
             }
         }
 
         return WRONG_NAME.matcher(refusal.toString()).find()
-                ? ": the server's certificate is for another name; "
+                ? ": the server's certificate is for a different name; "
                         + "connect to a name in the certificate, or set the server name"
                 : ": the server's certificate is refused; "
-                        + "give the server a certificate for servers, issued by an authority that this client trusts";
+                        + "give the server a certificate for servers, issued by a CA that this client trusts";
     }
 }

@@ -44,7 +44,7 @@ final class ClientName {
 
     private void require(boolean condition, String problem) {
         if (!condition) {
-            throw new TicketingException.InvalidInput(source + ": " + problem + "; give a client name of 1 to "
+            throw new TicketingException.InvalidInput(source + ": " + problem + "; use a client name of 1 to "
                     + Limits.CLIENT_NAME_SIZE_BYTES_MAX + " bytes of UTF-8, or off to send no name");
         }
     }

@@ -19,11 +19,12 @@ record Endpoint(String host, int port) {
         if (address.contains("://") || address.contains("@")) {
             // It is not quoted, because it may have a token.
             throw new TicketingException.InvalidInput(
-                    "an address is a URL, or a part of one; give the URL to Broker.fromUrl or BrokerOptions.fromUrl");
+                    "an address must be host:port, not a URL or part of one; "
+                            + "pass a URL to Broker.fromUrl or BrokerOptions.fromUrl");
         }
         if (address.contains(";")) {
             throw new TicketingException.InvalidInput("address \"" + Keys.escaped(address) + "\": " + SEMICOLON_FAULT
-                    + ", and give each to BrokerOptions.cluster by itself");
+                    + ", and pass each one to BrokerOptions.cluster separately");
         }
         Matcher match = FORM.matcher(address.strip());
         if (match.matches()) {
@@ -32,8 +33,8 @@ record Endpoint(String host, int port) {
                 return new Endpoint(match.group(1) != null ? match.group(1) : match.group(2), port);
             }
         }
-        throw new TicketingException.InvalidInput("address \"" + Keys.escaped(address) + "\" is invalid; write it as "
-                + "host or host:port, and an IPv6 address in brackets, as [::1] or [::1]:" + Limits.PORT_DEFAULT);
+        throw new TicketingException.InvalidInput("address \"" + Keys.escaped(address) + "\" is invalid; expected "
+                + "host or host:port, with an IPv6 address in brackets, such as [::1] or [::1]:" + Limits.PORT_DEFAULT);
     }
 
     /** Whether the host is an IP address. */

@@ -74,7 +74,7 @@ final class Environment {
 
     private static String filled(Url parser, String text) {
         if (text.isEmpty()) {
-            throw parser.fault("it is empty; give it a value, or remove it");
+            throw parser.fault("it is empty; set a value, or remove it");
         }
         return text;
     }

@@ -28,8 +28,8 @@ final class Keys {
         if (!valid) {
             String start = key.substring(0, Math.min(key.length(), Limits.KEY_SIZE_BYTES_MAX));
             throw new TicketingException.InvalidInput("key \"" + escaped(start) + "\" (" + bytes.length
-                    + " bytes): a key is 1 to " + Limits.KEY_SIZE_BYTES_MAX
-                    + " bytes of UTF-8 without space, LF and CR; LockNames.key turns any name into a key");
+                    + " bytes): a key must be 1 to " + Limits.KEY_SIZE_BYTES_MAX
+                    + " bytes of UTF-8, with no spaces or line breaks; LockNames.key turns any name into a key");
         }
         return bytes;
     }
@@ -41,7 +41,7 @@ final class Keys {
             sorted.add(checked(Objects.requireNonNull(key, "an element of keys")));
         }
         if (sorted.isEmpty() || sorted.size() > Limits.SET_KEY_COUNT_MAX) {
-            throw new TicketingException.InvalidInput("a key set of " + sorted.size() + ": give 1 to "
+            throw new TicketingException.InvalidInput("the key set has " + sorted.size() + " keys; expected 1 to "
                     + Limits.SET_KEY_COUNT_MAX + " distinct keys");
         }
         return List.copyOf(sorted);
@@ -72,7 +72,8 @@ final class Keys {
             ByteBuffer encoded = StandardCharsets.UTF_8.newEncoder().encode(CharBuffer.wrap(key));
             return Arrays.copyOf(encoded.array(), encoded.limit());
         } catch (CharacterCodingException cause) {
-            throw new TicketingException.InvalidInput("a key is valid Unicode; this one has a lone surrogate", cause);
+            throw new TicketingException.InvalidInput("a key must be valid Unicode; "
+                    + "this one has a lone surrogate", cause);
         }
     }
 }

@@ -31,7 +31,7 @@ public final class LockNames {
      */
     public static String key(String name) {
         if (Objects.requireNonNull(name, "name").isEmpty()) {
-            throw new TicketingException.InvalidInput("the lock's name is empty; give it one");
+            throw new TicketingException.InvalidInput("the lock's name must not be empty");
         }
 
         String escaped = name.replace("%", "%25")

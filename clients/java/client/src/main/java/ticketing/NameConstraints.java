@@ -84,7 +84,7 @@ final class NameConstraints {
             byte[] address = InetAddress.getByName(literal).getAddress();
             check(IP_ADDRESS, literal, network -> isInNetwork(address, network));
         } catch (UnknownHostException damaged) {
-            throw new CertificateException(literal + " is no IP address", damaged);
+            throw new CertificateException(literal + " is not an IP address", damaged);
         }
     }
 

@@ -36,7 +36,7 @@ final class Slots {
 
         if (admitted.contains(holders[slot])) {
             throw new ConnectionFault("handshake: " + connection.endpoint() + " and " + holders[slot].endpoint()
-                    + " both have slot " + slot + "; give the address of each node once");
+                    + " both have slot " + slot + "; list the address of each node once");
         }
         holders[slot] = connection;
     }

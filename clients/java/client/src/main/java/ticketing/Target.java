@@ -81,12 +81,12 @@ final class Target {
     Target checked() {
         boolean isCluster = endpointsOrDefault().size() > 1;
         if (isCluster && fingerprint == null) {
-            throw new TicketingException.InvalidInput("a cluster without a fingerprint: add ?fingerprint= to the URL "
+            throw new TicketingException.InvalidInput("a cluster needs a fingerprint; add ?fingerprint= to the URL "
                     + "or set TICKETING_FINGERPRINT, with the 64 digits that the servers print");
         }
         if (!isCluster && fingerprint != null) {
             throw new TicketingException.InvalidInput(
-                    "a single server has no fingerprint: remove it, or give the addresses of all 3 or 5 nodes");
+                    "a single server has no fingerprint; remove it, or list all 3 or 5 nodes");
         }
         return this;
     }

@@ -147,7 +147,7 @@ public final class TlsOptions {
         } catch (InvalidPathException invalid) {
             MisplacedSecrets.refuse("TLS CA file", ca);
             throw new TicketingException.InvalidInput("TLS CA file " + Keys.escaped(ca) + ": " + invalid.getReason()
-                    + "; name a PEM file with CA certificates");
+                    + "; use a PEM file with CA certificates");
         }
     }
 

@@ -63,7 +63,7 @@ record Trust(List<X509Certificate> certificates) {
         }
 
         var failure = new SSLHandshakeException("the server's certificate is not trusted: " + refusal
-                + "; issue it with an authority that may, and trust that one");
+                + "; issue it from a CA that is allowed to, and trust that CA");
         // CertificateAdvice chooses its remedy by the cause.
         failure.initCause(expiry);
         throw failure;

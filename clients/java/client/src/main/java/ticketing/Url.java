@@ -59,17 +59,17 @@ final class Url {
             throw fault("it must begin with ticketing:// or, for TLS, with ticketings://");
         }
         if (UNESCAPED.matcher(url.group()).find()) {
-            throw fault("it has a #, a space or a control character; write # as %23, a space as %20, and so on");
+            throw fault("it contains a #, a space or a control character; escape # as %23, a space as %20, and so on");
         }
         if (url.group("path").length() > 1) {
-            throw fault("it has a path; remove that, and write a / in the token as %2F");
+            throw fault("it contains a path; remove it, or escape any / in the token as %2F");
         }
 
         Target target = new Target();
         String authority = url.group("authority");
         int at = authority.lastIndexOf('@');
         if (at == 0) {
-            throw fault("the token before the @ is empty; give the server's client token, or remove the @");
+            throw fault("the token before the @ is empty; add the token, or remove the @");
         }
         if (at > 0) {
             target.token = token(decoded(authority.substring(0, at), "the token"));
@@ -98,14 +98,15 @@ final class Url {
         List<Endpoint> endpoints =
                 Arrays.stream(list.split(",", -1)).map(Texts::withoutOuterBlanks).map(this::endpoint).toList();
         if (!List.of(1, 3, 5).contains(endpoints.size())) {
-            throw fault("it has " + endpoints.size() + " hosts; give 1 for a single server, or 3 or 5 for a cluster");
+            throw fault("it has " + endpoints.size() + " hosts; "
+                    + "expected 1 for a single server, or 3 or 5 for a cluster");
         }
         return endpoints;
     }
 
     String fingerprint(String text) {
         if (!text.matches("[0-9a-fA-F]{64}")) {
-            throw fault("the fingerprint must be 64 hexadecimal digits, as the server prints it");
+            throw fault("the fingerprint must be 64 hexadecimal digits, as printed by the server");
         }
         return text.toLowerCase(Locale.ROOT);
     }
@@ -120,15 +121,15 @@ final class Url {
         if (parameters.containsKey("server_name")) {
             target.serverName = Texts.cleaned(parameters.get("server_name"));
             if (target.serverName.isEmpty() || Texts.BLANK.matcher(target.serverName).find()) {
-                throw fault("server_name is blank or has a blank; give the name in the server's certificate");
+                throw fault("server_name is empty or contains whitespace; use a name from the certificate");
             }
         }
 
         if (!hasTls && (target.ca != null || target.serverName != null)) {
-            throw fault("ca and server_name need TLS; begin it with ticketings://, or remove them");
+            throw fault("ca and server_name need TLS; start the URL with ticketings://, or remove them");
         }
         if (target.token != null && target.tokenFile != null) {
-            throw fault("it has a token and token_file; remove one");
+            throw fault("it contains both a token and token_file; remove one of them");
         }
 
         target.tls = !hasTls ? Target.Tls.OFF : target.ca == null ? Target.Tls.VERIFIED : Target.Tls.CA;
@@ -145,10 +146,11 @@ final class Url {
 
         String[] parts = address.split(":", -1);
         if (parts.length > 2 || address.contains("[") || address.contains("]")) {
-            throw fault("a host is invalid; write an IPv6 address, and nothing else, in brackets, as [::1]:5225");
+            throw fault("a host is invalid; put IPv6 addresses (and only those) in brackets: [::1]:5225");
         }
         if (!parts[0].matches("[A-Za-z0-9._-]+")) {
-            throw fault("a host is missing or invalid; write a name of letters, digits, '.', '-' and '_'");
+            throw fault("a host is missing or invalid; "
+                    + "expected an IP address, or a name made of letters, digits, '.', '-' and '_'");
         }
         return new Endpoint(parts[0], port(parts.length == 2 ? parts[1] : null));
     }
@@ -159,7 +161,8 @@ final class Url {
         }
         int port = digits.matches("[0-9]{1,5}") ? Integer.parseInt(digits) : 0;
         if (port < 1 || port > 65_535) {
-            throw fault("a port is invalid; give 1 to 65535, or none for " + Limits.PORT_DEFAULT);
+            throw fault("a port is invalid; "
+                    + "expected a number from 1 to 65535, or omit it to use " + Limits.PORT_DEFAULT);
         }
         return port;
     }
@@ -170,14 +173,14 @@ final class Url {
             String[] parts = parameter.split("=", 2);
             String name = parts[0];
             if (!PARAMETERS.contains(name)) {
-                throw fault("a parameter is unknown; use only " + String.join(", ", PARAMETERS)
-                        + "; a token stands before @, with %3F for ?");
+                throw fault("unknown parameter; expected one of " + String.join(", ", PARAMETERS)
+                        + ". A token goes before @, with any ? escaped as %3F");
             }
             if (parameters.containsKey(name)) {
-                throw fault("it has the parameter " + name + " twice; remove one");
+                throw fault("the parameter " + name + " appears twice; remove one");
             }
             if (parts.length == 1 || parts[1].isEmpty()) {
-                throw fault("the parameter " + name + " is empty; give it a value, or remove it");
+                throw fault("the parameter " + name + " is empty; set a value, or remove it");
             }
 
             parameters.put(name, decoded(parts[1], "the parameter " + name));
@@ -203,13 +206,13 @@ final class Url {
             // Invalid UTF-8 gets the same error as a NUL character, below.
         }
 
-        throw fault(part + " must be UTF-8 without a zero; check its escapes");
+        throw fault(part + " must be UTF-8 with no NUL bytes; check its percent-encoding");
     }
 
     private int digit(ByteBuffer in, String part) {
         int digit = in.hasRemaining() ? in.get() : 0;
         if (!HexFormat.isHexDigit(digit)) {
-            throw fault(part + " has a % without two hexadecimal digits; write % as %25");
+            throw fault(part + " contains an invalid % escape; write a literal % as %25");
         }
         return HexFormat.fromHexDigit(digit);
     }

@@ -139,8 +139,8 @@ class TlsTest {
     @ParameterizedTest
     @ValueSource(strings = {"TLSv1.2", "TLSv1.3"})
     void anotherAuthorityIsRefused(String version) throws Exception {
-        assertRemedy("authority", attempt(authority("other"), version));
-        assertRemedy("authority", attempt(TlsOptions.systemRoots(), version));
+        assertRemedy("CA", attempt(authority("other"), version));
+        assertRemedy("CA", attempt(TlsOptions.systemRoots(), version));
     }
 
     @ParameterizedTest

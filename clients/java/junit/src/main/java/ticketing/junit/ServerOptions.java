@@ -49,7 +49,8 @@ public final class ServerOptions {
      */
     public ServerOptions withNodes(int count) {
         if (count != 1 && count != 3 && count != 5) {
-            throw new IllegalArgumentException(count + " nodes: give 1 for a single server, or 3 or 5 for a cluster");
+            throw new IllegalArgumentException(
+                    count + " nodes: expected 1 for a single server, or 3 or 5 for a cluster");
         }
         return new ServerOptions(program, count, tls, longHolds);
     }

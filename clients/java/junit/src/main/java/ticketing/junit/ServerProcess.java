@@ -37,7 +37,7 @@ final class ServerProcess {
         } catch (IOException cause) {
             throw new IllegalStateException(
                     "cannot run " + program + "; install it on the PATH, such as with `pip install ticketing-server`, "
-                            + "or name it with ServerOptions.withProgram",
+                            + "or set its path with ServerOptions.withProgram",
                     cause);
         }
 

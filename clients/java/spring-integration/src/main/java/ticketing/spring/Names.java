@@ -13,6 +13,7 @@ record Names(String prefix) {
         if (lockKey instanceof String name) {
             return LockNames.key(prefix + name);
         }
-        throw new IllegalArgumentException("the lock key " + lockKey + " is not a String; give its name as one");
+        throw new IllegalArgumentException("the lock key " + lockKey + " is not a String; "
+                + "pass the lock's name as a String");
     }
 }
