@@ -53,8 +53,8 @@ function checkedName(value: unknown, source: string): string | undefined {
     /:\/\/|\p{Surrogate}/u.test(name)
   ) {
     throw new InvalidInputError(
-      `${source}: a client name is a string of 1 to ${CLIENT_NAME_SIZE_BYTES_MAX} bytes of UTF-8 and not a URL; ` +
-        'give such a name, or "off" to send no name',
+      `${source}: a client name must be a string of 1 to ${CLIENT_NAME_SIZE_BYTES_MAX} bytes of UTF-8 and not a URL; ` +
+        'change it, or use "off" to send no name',
     );
   }
 

@@ -14,7 +14,7 @@ const PROOF_DOMAIN = Buffer.from("TCK/CLIENT/AUTH3", "latin1");
 const SINGLE_FINGERPRINT = createHash("sha256").update("ticketing/single/v3").digest();
 const SINGLE_SLOT = 255;
 const MODE_REMEDY =
-  "give one address for a single server, or the addresses of all nodes of a cluster with its fingerprint";
+  "use one address for a single server, or the addresses of all nodes of a cluster with its fingerprint";
 const VERSION_REMEDY = "use a client and a server of the same protocol version";
 
 /** The expected server: a single server, or any node of a cluster. */

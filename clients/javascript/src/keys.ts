@@ -20,7 +20,7 @@ export function checkedKey(key: Key): Buffer {
   const hasValidSize = bytes.length >= 1 && bytes.length <= KEY_SIZE_BYTES_MAX;
   if (!hasValidSize || bytes.includes(SPACE) || bytes.includes(LF) || bytes.includes(CR)) {
     const start = quoted(bytes.toString("utf8", 0, KEY_SIZE_BYTES_MAX));
-    const rule = `a key is 1 to ${KEY_SIZE_BYTES_MAX} bytes of UTF-8 without space, LF and CR`;
+    const rule = `a key must be 1 to ${KEY_SIZE_BYTES_MAX} bytes of UTF-8, with no spaces or line breaks`;
     throw new InvalidInputError(
       `key ${start} (${bytes.length} bytes): ${rule}; keyForName turns a name into a valid key`,
     );
@@ -46,7 +46,7 @@ export function checkedKeySet(keys: Iterable<Key>): Buffer[] {
   const unique = sorted.filter((key, index) => index === 0 || !key.equals(sorted[index - 1]!));
   if (unique.length < 1 || unique.length > SET_KEY_COUNT_MAX) {
     throw new InvalidInputError(
-      `a key set of ${unique.length}: give 1 to ${SET_KEY_COUNT_MAX} distinct keys`,
+      `the key set has ${unique.length} keys; expected 1 to ${SET_KEY_COUNT_MAX} distinct keys`,
     );
   }
 
@@ -79,20 +79,20 @@ export function escaped(text: string): string {
 function keyBytes(key: Key): Buffer {
   if (typeof key === "string") {
     if (LONE_SURROGATE.test(key)) {
-      throw new InvalidInputError("a key is valid Unicode; this one has a lone surrogate");
+      throw new InvalidInputError("a key must be valid Unicode; this one has a lone surrogate");
     }
     return Buffer.from(key, "utf8");
   }
 
   if (!types.isUint8Array(key)) {
     throw new InvalidInputError(
-      "a key is a string or a Uint8Array; use acquireSet for several keys",
+      "a key must be a string or a Uint8Array; use acquireSet for several keys",
     );
   }
   try {
     UTF8.decode(key);
   } catch (cause) {
-    throw new InvalidInputError("a key is valid UTF-8; this one is not", { cause });
+    throw new InvalidInputError("a key must be valid UTF-8", { cause });
   }
 
   return Buffer.from(key);

@@ -31,7 +31,7 @@ export class Slots {
     const other = this.#owners.get(slot);
     if (other?.session !== undefined) {
       const both = `${other.address} and ${connection.address} both answer as slot ${slot}`;
-      throw new ProtocolError(`handshake: ${both}; give the address of each node once`);
+      throw new ProtocolError(`handshake: ${both}; list the address of each node once`);
     }
 
     this.#owners.set(slot, connection);

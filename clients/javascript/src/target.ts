@@ -32,7 +32,7 @@ const VARIABLES = {
 
 export function targetOfUrl(url: string): Target {
   if (typeof url !== "string") {
-    throw new InvalidInputError('the URL is a string, such as "ticketing://127.0.0.1"');
+    throw new InvalidInputError('the URL must be a string, such as "ticketing://127.0.0.1"');
   }
   return complete(parseUrl(url, "URL"), "URL");
 }
@@ -88,21 +88,18 @@ function complete(target: Target, source: string): Target {
   if (isCluster && target.fingerprint === undefined) {
     throw invalidInput(
       source,
-      "a cluster needs a fingerprint; give the one that `ticketing-server cluster new` printed",
+      "a cluster needs a fingerprint; use the one that `ticketing-server cluster new` printed",
     );
   }
   if (!isCluster && target.fingerprint !== undefined) {
-    throw invalidInput(
-      source,
-      "a single server has no fingerprint; remove it, or give the hosts of all nodes",
-    );
+    throw invalidInput(source, "a single server has no fingerprint; remove it, or list all nodes");
   }
 
   const hosts = target.addresses.map((address) => address.replace(/^\[|\]?:\d+$/g, ""));
   if ((target.token ?? target.tokenFile) === undefined && !hosts.every(isLoopback)) {
     throw invalidInput(
       source,
-      "a host without a token; give the server's client token: only loopback addresses work without one",
+      "a remote host cannot be used without a token: set the server's client token; only loopback addresses work without one",
     );
   }
 
@@ -149,7 +146,7 @@ function variable(
   checkSize(text ?? "", name);
 
   const value = text === undefined ? undefined : clean(text);
-  if (value === "") throw invalidInput(name, "it is empty; give its value, or remove the variable");
+  if (value === "") throw invalidInput(name, "it is empty; set a value, or remove the variable");
   if (name !== URL_VARIABLE && name !== VARIABLES.token && value?.includes("://") === true) {
     throw invalidInput(name, `it is a URL; set ${URL_VARIABLE} instead`);
   }

@@ -9,7 +9,7 @@ import { checkObject, type UrlOptions } from "./options.js";
 
 /** The name of the program, and of the npm package that has it. */
 const SERVER = "ticketing-server";
-const REMEDY = `install it with \`npm install --save-dev ${SERVER}\`, put it on the PATH, or give its path as the option program`;
+const REMEDY = `install it with \`npm install --save-dev ${SERVER}\`, put it on the PATH, or set the program option to its path`;
 
 export interface TestServerOptions {
   /** 1 for a single server, or 3 or 5 for a cluster. Default: 1. */
@@ -85,18 +85,18 @@ function checkedFlags(options: TestServerOptions): string[] {
   checkObject(
     options,
     { nodes: true, tls: true, longHolds: true, program: true },
-    "give options, such as { nodes: 3 }",
+    "the options must be an object, such as { nodes: 3 }",
   );
   const { nodes = 1, tls = false, longHolds = false, program = SERVER } = options;
 
   if (![1, 3, 5].includes(nodes)) {
-    throw new InvalidInputError("nodes is 1 for a single server, or 3 or 5 for a cluster");
+    throw new InvalidInputError("nodes must be 1 for a single server, or 3 or 5 for a cluster");
   }
   if (typeof tls !== "boolean" || typeof longHolds !== "boolean") {
-    throw new InvalidInputError("tls and longHolds are true or false");
+    throw new InvalidInputError("tls and longHolds must be true or false");
   }
   if (typeof program !== "string" || program === "") {
-    throw new InvalidInputError(`program is the path of ${SERVER}`);
+    throw new InvalidInputError(`program must be the path of ${SERVER}`);
   }
 
   return [

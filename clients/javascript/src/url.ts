@@ -57,23 +57,26 @@ function parseCleanedUrl(url: string, source: string): Target {
   if (scheme === null) {
     throw invalidInput(source, "it must begin with ticketing://, or with ticketings:// for TLS");
   }
-  if (url.includes("#")) throw invalidInput(source, "it has a #; write it as %23");
+  if (url.includes("#")) throw invalidInput(source, "it contains a #; escape it as %23");
   if (/[ \p{Control}]/u.test(url)) {
     throw invalidInput(
       source,
-      "it has a space or a control character; remove it, or write it as %20 and so on",
+      "it contains a space or a control character; remove it, or escape it (a space is %20)",
     );
   }
 
   const [location, query = ""] = cut(url.slice(scheme[0].length), "?");
   const [authority, path = ""] = cut(location, "/");
   if (path !== "") {
-    throw invalidInput(source, "it has a path; remove it, or write a / in the token as %2F");
+    throw invalidInput(
+      source,
+      "it contains a path; remove it, or escape any / in the token as %2F",
+    );
   }
 
   const at = authority.lastIndexOf("@");
   if (at === 0) {
-    throw invalidInput(source, "the token before the @ is empty; give it, or remove the @");
+    throw invalidInput(source, "the token before the @ is empty; add the token, or remove the @");
   }
   const token = at < 0 ? undefined : decoded(authority.slice(0, at), source, "the token");
   const addresses = parseHosts(authority.slice(at + 1), source);
@@ -90,14 +93,14 @@ function parseCleanedUrl(url: string, source: string): Target {
   if (serverName !== undefined && (serverName === "" || hasBlank(serverName))) {
     throw invalidInput(
       source,
-      "server_name is empty or has a blank; give a name that the server's certificate has",
+      "server_name is empty or contains whitespace; use a name from the certificate",
     );
   }
   if (tls === "off" && (ca ?? serverName) !== undefined) {
-    throw invalidInput(source, "ca and server_name need TLS; begin the URL with ticketings://");
+    throw invalidInput(source, "ca and server_name need TLS; start the URL with ticketings://");
   }
   if (token !== undefined && tokenFile !== undefined) {
-    throw invalidInput(source, "it has a token and token_file; give only one");
+    throw invalidInput(source, "it contains both a token and token_file; remove one of them");
   }
 
   return {
@@ -114,13 +117,13 @@ function parseCleanedUrl(url: string, source: string): Target {
 /** Returns the addresses, each with its port. */
 export function parseHosts(hosts: string, source: string): string[] {
   if (hosts.includes(";")) {
-    throw invalidInput(source, "it has a ; between hosts; separate them with a comma");
+    throw invalidInput(source, "it contains a semicolon between hosts; separate them with commas");
   }
   const addresses = hosts.split(",").map((host) => parseHost(withoutOuterBlanks(host), source));
   if ([1, 3, 5].includes(addresses.length)) return addresses;
   throw invalidInput(
     source,
-    `it has ${addresses.length} hosts; give 1 for a single server, or all 3 or 5 of a cluster`,
+    `it has ${addresses.length} hosts; expected 1 for a single server, or 3 or 5 for a cluster`,
   );
 }
 
@@ -129,7 +132,7 @@ export function parseFingerprint(digits: string | undefined, source: string): st
   if (digits === undefined || /^[0-9a-f]{64}$/i.test(digits)) return digits?.toLowerCase();
   throw invalidInput(
     source,
-    "the fingerprint must be 64 hexadecimal digits, as the server prints it",
+    "the fingerprint must be 64 hexadecimal digits, as printed by the server",
   );
 }
 
@@ -145,17 +148,17 @@ function parseHost(text: string, source: string): string {
   if (bracketed === null ? /[[\]]/.test(text) || port.includes(":") : isIP(bracketed[2]!) !== 6) {
     throw invalidInput(
       source,
-      `a host is invalid; put an IPv6 address in brackets, and nothing else: [::1]:${PORT_DEFAULT}`,
+      `a host is invalid; put IPv6 addresses (and only those) in brackets: [::1]:${PORT_DEFAULT}`,
     );
   }
   if (bracketed === null && !/^[\w.-]+$/.test(host)) {
     throw invalidInput(
       source,
-      "a host is missing or invalid; write it with letters, digits, '.', '-' and '_'",
+      "a host is missing or invalid; expected an IP address, or a name made of letters, digits, '.', '-' and '_'",
     );
   }
   if (!/^\d+$/.test(port) || Number(port) < 1 || Number(port) > PORT_MAX) {
-    throw invalidInput(source, `a port is invalid; give a number from 1 to ${PORT_MAX}`);
+    throw invalidInput(source, `a port is invalid; expected a number from 1 to ${PORT_MAX}`);
   }
 
   return `${host}:${Number(port)}`;
@@ -168,11 +171,11 @@ function parseQuery(query: string, source: string): Map<string, string> {
     if (!PARAMETERS.includes(name)) {
       throw invalidInput(
         source,
-        `a parameter is unknown; use ${PARAMETERS.join(", ")}; a token stands before @, with %3F for ?`,
+        `unknown parameter; expected one of ${PARAMETERS.join(", ")}. A token goes before @, with any ? escaped as %3F`,
       );
     }
-    if (parameters.has(name)) throw invalidInput(source, `${name} stands twice; give it once`);
-    if (value === "") throw invalidInput(source, `${name} is empty; give its value, or remove it`);
+    if (parameters.has(name)) throw invalidInput(source, `${name} appears twice; remove one`);
+    if (value === "") throw invalidInput(source, `${name} is empty; set a value, or remove it`);
 
     parameters.set(name, decoded(value, source, name));
   }
@@ -181,11 +184,11 @@ function parseQuery(query: string, source: string): Map<string, string> {
 
 function decoded(text: string, source: string, part: string): string {
   if (/%(?![0-9a-f]{2})/i.test(text)) {
-    throw invalidInput(source, `${part} has a % without two hexadecimal digits; write a % as %25`);
+    throw invalidInput(source, `${part} contains an invalid % escape; write a literal % as %25`);
   }
 
   const invalid = (): Error =>
-    invalidInput(source, `${part} is not UTF-8 without a zero; correct its escapes`);
+    invalidInput(source, `${part} must be UTF-8 with no NUL bytes; check its percent-encoding`);
   if (/%00|\p{Surrogate}/u.test(text)) throw invalid();
   try {
     return decodeURIComponent(text);

@@ -57,7 +57,7 @@ test("a wrapper can rely on the type of wait, and passes waitMax on", async () =
 
 test("errors name the remedy as JavaScript spells it", async () => {
   const broker = connect((await serve({ onRequest: silent })).address, { pendingCountMax: 1 });
-  await assert.rejects(broker.acquire("k", { ...TIMES, wait: 256 }), /give waitMax/);
+  await assert.rejects(broker.acquire("k", { ...TIMES, wait: 256 }), /use waitMax/);
   await assert.rejects(broker.acquire("a b", TIMES), /keyForName/);
   for (const waitMax of [NaN, Infinity, "5", null] as number[]) {
     await assert.rejects(broker.acquire("k", { ...TIMES, waitMax }), { code: "InvalidInput", message: /^waitMax/ });

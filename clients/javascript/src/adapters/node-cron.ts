@@ -55,7 +55,7 @@ export class TicketingCoordinator implements RunCoordinator {
       );
     }
     if (holdMax === undefined) {
-      throw new InvalidInputError("holdMax is missing: give the longest time of one run (seconds)");
+      throw new InvalidInputError("holdMax is missing; set it to the longest run time, in seconds");
     }
 
     this.#runs = new Runs(broker, { lease, holdMax }, logger);

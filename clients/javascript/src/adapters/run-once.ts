@@ -71,7 +71,7 @@ export function runOnce<Arguments extends unknown[], T>(
     );
   }
   if (typeof job !== "function") {
-    throw new InvalidInputError("the job is a function, which gets the ticket");
+    throw new InvalidInputError("the job must be a function, which receives the ticket");
   }
 
   const key = lockKey(prefix, name);
