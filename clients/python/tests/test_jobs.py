@@ -284,7 +284,7 @@ def test_a_retry_of_celery_runs_an_async_job_and_fails_beside_another_run(
     task = app.task(shared=False)(held)
     with ticketing_broker.acquire("held", wait=0, lease=250):
         assert task.apply().get() is None
-        with pytest.raises(ticketing.TimeoutError, match="another run still goes on"):
+        with pytest.raises(ticketing.TimeoutError, match="still in progress"):
             task.apply(retries=1).get()
 
 

@@ -103,7 +103,7 @@ def test_the_error_for_a_value_of_the_wrong_type_names_the_setting(
 
 
 def test_a_server_hostname_needs_tls() -> None:
-    with pytest.raises(InvalidInputError, match="server_hostname without ssl"):
+    with pytest.raises(InvalidInputError, match=r"server_hostname.*without ssl"):
         settings(server_hostname="locks.example")
     assert settings(ssl=True, server_hostname="locks.example").server_hostname == "locks.example"
 

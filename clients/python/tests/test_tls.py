@@ -69,11 +69,11 @@ def refuses(authority: Authority, reason: str, **settings: object) -> None:
 
 
 def test_a_wrong_ca_is_refused(own: Authority, other: Authority) -> None:
-    refuses(own, "certificate verify failed.*give its CA file", ssl=other.ca)
+    refuses(own, "certificate verify failed.*pass its CA file", ssl=other.ca)
 
 
 def test_the_system_does_not_trust_a_private_ca(own: Authority) -> None:
-    refuses(own, "certificate verify failed.*give its CA file", ssl=True)
+    refuses(own, "certificate verify failed.*pass its CA file", ssl=True)
 
 
 def test_an_expired_ca_asks_for_a_restart(own: Authority) -> None:

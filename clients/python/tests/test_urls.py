@@ -157,7 +157,7 @@ def test_a_token_in_the_wrong_place_is_not_shown() -> None:
     data: Any = f"ticketing://{TOKEN}@127.0.0.1".encode()
     assert "bytes" in refusal(lambda: Idle(data))
     assert "bytes" in refusal(lambda: Idle.from_url(data))
-    assert "loopback" in refusal(lambda: Idle.from_url(f"ticketing://{TOKEN}"))
+    assert "client token" in refusal(lambda: Idle.from_url(f"ticketing://{TOKEN}"))
     assert "TICKETING_URL" in refusal(lambda: Idle.from_env({"TICKETING_ADDRESSES": data.decode()}))
     for name in ("TICKETING_FINGERPRINT", "TICKETING_TLS"):
         assert name in refusal(partial(Idle.from_env, {name: TOKEN}))
@@ -230,9 +230,9 @@ def test_arguments_complete_a_url_and_must_not_contradict_it() -> None:
     assert (settings.token, settings.ssl, settings.pending_limit) == (TOKEN.encode(), context, 7)
     assert Idle.from_url(f"ticketing://{TOKEN}@a", token=TOKEN)._settings.token == TOKEN.encode()
     for url in (f"ticketing://{TOKEN}-other@a", "ticketing://a?token_file=t"):
-        assert "argument token" in refusal(partial(Idle.from_url, url, token=TOKEN))
+        assert "token argument" in refusal(partial(Idle.from_url, url, token=TOKEN))
     for url in ("ticketing://localhost", "ticketings://localhost?ca=ca.pem"):
-        assert "argument ssl" in refusal(partial(Idle.from_url, url, ssl=context))
+        assert "ssl argument" in refusal(partial(Idle.from_url, url, ssl=context))
     off: Any = False
     assert "SSLContext" in refusal(lambda: Idle.from_url("ticketings://localhost", ssl=off))
 

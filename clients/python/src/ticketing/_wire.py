@@ -41,7 +41,7 @@ _PROOF_DOMAIN: Final = b"TCK/CLIENT/AUTH3"
 
 VERSION_REMEDY: Final = "use a client and a server of the same protocol version"
 _MODE_REMEDY: Final = (
-    "give one address for a single server, or all of a cluster and its fingerprint"
+    "use one address for a single server, or all of a cluster's addresses and its fingerprint"
 )
 
 _ACQUIRE_HEAD: Final = struct.Struct(">BHQBB")

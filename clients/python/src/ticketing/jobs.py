@@ -57,7 +57,9 @@ def current_ticket() -> Ticket | AsyncTicket:
     """
     ticket = _CURRENT.get(None)
     if ticket is None:
-        raise RuntimeError("no job runs here; call it in a function with @run_once, in its thread")
+        raise RuntimeError(
+            "no job is running here; call this inside a @run_once function, on the same thread"
+        )
     return ticket
 
 
@@ -136,7 +138,9 @@ class run_once:  # noqa: N801 - It is used as a decorator.
     def __call__(self, work: Callable[..., Any]) -> Callable[..., Any]:
         """Wrap a function or an async function."""
         if inspect.isgeneratorfunction(work) or inspect.isasyncgenfunction(work):
-            raise InvalidInputError("a generator would run after its lock; decorate its consumer")
+            raise InvalidInputError(
+                "a generator would run after its lock is released; decorate its consumer instead"
+            )
 
         @functools.wraps(work)
         def blocking(*arguments: Any, **options: Any) -> Any:
@@ -305,9 +309,9 @@ class run_once:  # noqa: N801 - It is used as a decorator.
         broker = self._broker() if callable(self._broker) else self._broker
         if not isinstance(broker, kind):
             raise InvalidInputError(
-                f"the job {self._key!r} got this {type(broker).__name__}; give an async function "
-                "an AsyncBroker, and any other a Broker. If the function returns a coroutine, put "
-                "run_once on an async def that awaits it"
+                f"the job {self._key!r} got this {type(broker).__name__}; use an AsyncBroker for "
+                "an async function, and a Broker otherwise. If the function returns a coroutine, "
+                "put run_once on an async def that awaits it"
             )
         return broker
 
@@ -329,8 +333,8 @@ class run_once:  # noqa: N801 - It is used as a decorator.
         """
         if task is not None and task.is_retry:
             raise TimeoutError(
-                f"the retry of the job {self._key!r} cannot run, because another run still goes "
-                "on; try again later"
+                f"the retry of the job {self._key!r} cannot run, because another run is still in "
+                "progress; try again later"
             )
         return self._skip()
 

@@ -43,14 +43,14 @@ def check_client_name(value: object, source: str) -> bytes:
     elif _SURROGATE.search(value):
         problem = "is not valid Unicode"
     elif "://" in value:
-        problem = "looks like a URL, which may have a token, and names are logged"
+        problem = "looks like a URL, which may contain a token, and names are logged"
     elif not 1 <= len(name := cleaned(value).encode()) <= CLIENT_NAME_SIZE_BYTES_MAX:
         problem = f"has {len(name)} bytes"
     else:
         return b"" if name.lower() == b"off" else name
 
     raise InvalidInputError(
-        f"{source} {problem}; give a name of 1 to {CLIENT_NAME_SIZE_BYTES_MAX} bytes of UTF-8, "
+        f"{source} {problem}; use a name of 1 to {CLIENT_NAME_SIZE_BYTES_MAX} bytes of UTF-8, "
         'or "off" to send no name'
     )
 

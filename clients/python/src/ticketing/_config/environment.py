@@ -48,7 +48,7 @@ def read_environment(environment: Mapping[str, str]) -> Target:
 
     for one, other in ((_TOKEN, _TOKEN_FILE), (_TLS, _CA)):
         if one in environment and other in environment:
-            raise InvalidInputError(f"{one} and {other} exclude each other; unset one of them")
+            raise InvalidInputError(f"{one} and {other} are both set; unset one of them")
 
     if base is not None:
         _check_agreement(base, given, mode)
@@ -68,7 +68,7 @@ def _read(environment: Mapping[str, str], name: str, parse: Callable[[str], T]) 
     if name not in (_TOKEN, _TOKEN_FILE, _CA):
         text = cleaned(text)
     if not text:
-        raise InvalidInputError(f"{name} is empty; give it a value, or unset it")
+        raise InvalidInputError(f"{name} is empty; set a value, or unset it")
     if name not in (URL, _TOKEN) and "://" in text:
         raise InvalidInputError(f"{name} is a URL; set {URL} instead")
 
@@ -80,7 +80,7 @@ def _read(environment: Mapping[str, str], name: str, parse: Callable[[str], T]) 
 
 def _addresses(text: str) -> tuple[Address, ...]:
     if "@" in text:
-        raise InvalidInputError(f"an address is host:port, not a URL; set {URL} instead")
+        raise InvalidInputError(f"an address must be host:port, not a URL; set {URL} instead")
     return parse_hosts(text)
 
 
@@ -88,7 +88,7 @@ def _mode(text: str) -> Tls:
     for mode in _MODES:
         if text.lower() == mode:
             return mode
-    raise InvalidInputError(f"it must be off, system or insecure; {_CA} names a CA file")
+    raise InvalidInputError(f"it must be off, system or insecure; for a CA file, set {_CA}")
 
 
 def _check_agreement(url: Target, given: Target, mode: Tls | None) -> None:

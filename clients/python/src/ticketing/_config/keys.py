@@ -16,14 +16,16 @@ def check_key(key: str) -> bytes:
     try:
         raw = key.encode()
     except UnicodeEncodeError as error:
-        raise InvalidInputError("a key is valid Unicode; this one has a lone surrogate") from error
+        raise InvalidInputError(
+            "a key must be valid Unicode; this one has a lone surrogate"
+        ) from error
 
     has_valid_size = limits.KEY_SIZE_BYTES_MIN <= len(raw) <= limits.KEY_SIZE_BYTES_MAX
     if not has_valid_size or " " in key or "\n" in key or "\r" in key:
         raise InvalidInputError(
-            f"key {key[: limits.KEY_SIZE_BYTES_MAX]!r} ({len(raw)} bytes): a key is "
-            f"{limits.KEY_SIZE_BYTES_MIN} to {limits.KEY_SIZE_BYTES_MAX} bytes of UTF-8 without "
-            "space, LF and CR; ticketing.key_for_name makes a key of any name that is not empty"
+            f"key {key[: limits.KEY_SIZE_BYTES_MAX]!r} ({len(raw)} bytes): a key must be "
+            f"{limits.KEY_SIZE_BYTES_MIN} to {limits.KEY_SIZE_BYTES_MAX} bytes of UTF-8, with no "
+            "spaces or line breaks; ticketing.key_for_name turns any non-empty name into a key"
         )
     return raw
 
@@ -35,7 +37,8 @@ def check_keys(keys: Iterable[str]) -> tuple[bytes, ...]:
     raw = tuple(sorted({check_key(key) for key in keys}))
     if not 1 <= len(raw) <= limits.SET_KEY_COUNT_MAX:
         raise InvalidInputError(
-            f"a key set of {len(raw)}: give 1 to {limits.SET_KEY_COUNT_MAX} distinct keys"
+            f"the key set has {len(raw)} keys; "
+            f"expected 1 to {limits.SET_KEY_COUNT_MAX} distinct keys"
         )
     return raw
 

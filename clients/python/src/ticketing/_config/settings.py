@@ -89,7 +89,7 @@ class Settings:
         if len(listed) not in ((1,) if fingerprint is None else (3, 5)):
             raise InvalidInputError(
                 f"{len(listed)} addresses and {'no' if fingerprint is None else 'a'} fingerprint: "
-                "give 1 address and no fingerprint for a single server, or 3 or 5 addresses "
+                "expected 1 address and no fingerprint for a single server, or 3 or 5 addresses "
                 "and a fingerprint for a cluster"
             )
 
@@ -97,7 +97,7 @@ class Settings:
             raise InvalidInputError(f"server_hostname must be a str, not {server_hostname!r}")
         if server_hostname is not None and ssl is False:
             raise InvalidInputError(
-                "server_hostname without ssl: enable ssl, or remove server_hostname"
+                "server_hostname is set without ssl; enable ssl, or remove server_hostname"
             )
 
         secret = check_token(token)
@@ -134,7 +134,7 @@ def _listed(addresses: str | Sequence[str]) -> list[str]:
     # Don't quote a URL in the error, because it may contain a token.
     if any("://" in text or "@" in text for text in listed):
         raise InvalidInputError(
-            "an address is host:port, not a URL; give a URL to Broker.from_url or "
+            "an address must be host:port, not a URL; pass a URL to Broker.from_url or "
             "AsyncBroker.from_url"
         )
     for text in listed:
@@ -170,7 +170,7 @@ def _context(ssl: bool | str | os.PathLike[str] | _ssl.SSLContext) -> _ssl.SSLCo
             f"not {type(ssl).__name__}"
         )
     if not os.fspath(ssl):  # With an empty path, Python would trust the system's CAs.
-        raise InvalidInputError("ssl is an empty path: give the path of a CA file, True or False")
+        raise InvalidInputError("ssl is an empty path; pass the path of a CA file, True or False")
     return trusting(ssl)
 
 
@@ -181,8 +181,8 @@ def check_token(token: bytes | str | None) -> bytes:
     secret = _bytes("token", token).removesuffix(b"\n").removesuffix(b"\r")
     if not limits.TOKEN_SIZE_BYTES_MIN <= len(secret) <= limits.TOKEN_SIZE_BYTES_MAX:
         raise InvalidInputError(
-            f"token: the token has {len(secret)} bytes; give the server's client token, "
-            f"{limits.TOKEN_SIZE_BYTES_MIN} to {limits.TOKEN_SIZE_BYTES_MAX} bytes"
+            f"token: the token has {len(secret)} bytes; use the server's client token, "
+            f"which must be {limits.TOKEN_SIZE_BYTES_MIN} to {limits.TOKEN_SIZE_BYTES_MAX} bytes"
         )
     return secret
 
@@ -198,14 +198,14 @@ def _fingerprint(fingerprint: str | bytes) -> bytes:
     if len(raw) != limits.FINGERPRINT_SIZE_BYTES:
         raise InvalidInputError(
             f"fingerprint {fingerprint!r}: it must be {2 * limits.FINGERPRINT_SIZE_BYTES} "
-            "hexadecimal digits, as the server prints it"
+            "hexadecimal digits, as printed by the server"
         )
     return raw
 
 
 def _address(text: str, token: bytes) -> Address:
     invalid = InvalidInputError(
-        f"address {text!r} is invalid; write it as host:port, and an IPv6 address in brackets: "
+        f"address {text!r} is invalid; expected host:port, with an IPv6 address in brackets: "
         f"[::1]:{limits.PORT_DEFAULT}"
     )
 
@@ -227,8 +227,8 @@ def _address(text: str, token: bytes) -> Address:
 
     if not token and not is_loopback(host):
         raise InvalidInputError(
-            f"address {text} without a token: give the server's client token; only loopback "
-            "addresses work without one"
+            f"address {text} cannot be used without a token: set the server's client token; "
+            "only loopback addresses work without one"
         )
     return Address(host, port)
 
@@ -316,7 +316,7 @@ def _check_wait(wait: float | None, wait_max: float | None) -> int:
 
     seconds = wait if wait_max is None else wait_max
     if seconds is None:
-        raise InvalidInputError("an acquire needs wait or wait_max; give one of them in seconds")
+        raise InvalidInputError("an acquire needs wait or wait_max; pass one of them, in seconds")
     if not 0 <= seconds <= limits.LONG_WAIT_SECONDS_MAX:
         raise InvalidInputError(
             f"wait_max {wait_max} s: it must be 0 to {limits.LONG_WAIT_SECONDS_MAX} s (7 days)"
@@ -339,12 +339,12 @@ def _check_terms(
         )
     if not 0 <= budget < lease:
         raise InvalidInputError(
-            f"work budget {budget} s: it must be from 0 to less than the lease of {lease} s"
+            f"work budget {budget} s: it must be at least 0 and less than the lease of {lease} s"
         )
     if hold_max is not None and (not lease <= hold_max <= limits.HOLD_SECONDS_MAX or hold_max % 1):
         raise InvalidInputError(
-            f"hold_max {hold_max} s: it must be whole seconds, from the lease of {lease} s to "
-            f"{limits.HOLD_SECONDS_MAX} s (30 days)"
+            f"hold_max {hold_max} s: it must be a whole number of seconds, from the lease of "
+            f"{lease} s to {limits.HOLD_SECONDS_MAX} s (30 days)"
         )
 
     terms = Terms(whole_wait, int(lease), float(budget), int(hold_max or 0), bool(wait_max))

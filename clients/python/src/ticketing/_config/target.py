@@ -33,18 +33,18 @@ class Target:
         secret = self.token if token is None else check_token(token)
         if token is not None and (self.token_file or self.token not in (None, secret)):
             raise InvalidInputError(
-                "the URL has another token, or a token_file, beside the argument token; "
+                "the token argument contradicts the token or token_file in the URL; "
                 "remove one of them"
             )
 
         if context is not None and not isinstance(context, ssl.SSLContext):
             raise InvalidInputError(
-                f"ssl beside a URL must be an ssl.SSLContext, not {type(context).__name__}; "
-                "ticketings:// turns TLS on, and its parameter ca names a CA file"
+                f"with a URL, ssl must be an ssl.SSLContext, not {type(context).__name__}; "
+                "ticketings:// turns TLS on, and its ca parameter sets the CA file"
             )
         if context is not None and self.tls != "system":
             raise InvalidInputError(
-                "the argument ssl contradicts the URL; remove it, or use ticketings:// without ca"
+                "the ssl argument contradicts the URL; remove it, or use ticketings:// without ca"
             )
 
         return replace(self, token=secret, context=context)
@@ -61,14 +61,14 @@ class Target:
             )
         if len(self.addresses) == 1 and self.fingerprint is not None:
             raise InvalidInputError(
-                "a single server has no fingerprint: remove it, or name all nodes of the cluster"
+                "a single server has no fingerprint; remove it, or list all nodes of the cluster"
             )
 
         has_token = self.token is not None or self.token_file is not None
         if not has_token and not all(is_loopback(address.host) for address in self.addresses):
             raise InvalidInputError(
-                "a host that is not loopback needs the server's client token: write TOKEN@ before "
-                "the hosts of the URL, add token_file=PATH, or set TICKETING_TOKEN for from_env"
+                "a remote host needs the server's client token; put TOKEN@ before "
+                "the hosts in the URL, add token_file=PATH, or set TICKETING_TOKEN for from_env"
             )
 
     def read_token(self) -> bytes | None:

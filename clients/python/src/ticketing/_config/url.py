@@ -44,26 +44,29 @@ def _parse(url: str) -> Target:
         raise InvalidInputError("it must begin with ticketing://, or with ticketings:// for TLS")
     if re.search(r"[#\x00-\x20\x7f-\x9f]", rest):
         raise InvalidInputError(
-            "it has a #, a space or a control character; write them as %23, %20 and so on"
+            "it contains a #, a space or a control character; "
+            "escape # as %23, a space as %20, and so on"
         )
 
     rest, _, query = rest.partition("?")
     authority, _, path = rest.partition("/")
     if path:
-        raise InvalidInputError("it has a path; remove it, or write a / in the token as %2F")
+        raise InvalidInputError(
+            "it contains a path; remove it, or escape any / in the token as %2F"
+        )
 
     escaped, at, hosts = authority.rpartition("@")
     if at and not escaped:
-        raise InvalidInputError("the token before the @ is empty; give it, or remove the @")
+        raise InvalidInputError("the token before the @ is empty; add the token, or remove the @")
     token = check_token(_unescaped(escaped, "the token")) if at else None
 
     addresses = parse_hosts(hosts)
     values = _parameters(query)
     has_tls = scheme.lower() == "ticketings"
     if not has_tls and ("ca" in values or "server_name" in values):
-        raise InvalidInputError("ca and server_name need TLS; begin with ticketings://")
+        raise InvalidInputError("ca and server_name need TLS; start the URL with ticketings://")
     if token is not None and "token_file" in values:
-        raise InvalidInputError("it has a token and a token_file; remove one of them")
+        raise InvalidInputError("it contains both a token and token_file; remove one of them")
 
     return Target(
         addresses,
@@ -82,7 +85,8 @@ def parse_hosts(hosts: str) -> tuple[Address, ...]:
     addresses = tuple(_address(trimmed(text)) for text in hosts.split(","))
     if len(addresses) not in (1, 3, 5):
         raise InvalidInputError(
-            f"it has {len(addresses)} hosts; give 1 for a single server, or 3 or 5 for a cluster"
+            f"it has {len(addresses)} hosts; "
+            "expected 1 for a single server, or 3 or 5 for a cluster"
         )
     return addresses
 
@@ -92,7 +96,7 @@ def parse_fingerprint(text: str) -> str:
     digits = 2 * FINGERPRINT_SIZE_BYTES
     if not re.fullmatch(f"[0-9a-fA-F]{{{digits}}}", text):
         raise InvalidInputError(
-            f"the fingerprint must be {digits} hexadecimal digits, as the server prints it"
+            f"the fingerprint must be {digits} hexadecimal digits, as printed by the server"
         )
     return text.lower()
 
@@ -102,20 +106,22 @@ def _address(text: str) -> Address:
         match = re.fullmatch(r"\[([0-9a-fA-F:.]+)\](?::(.*))?", text)
         if match is None or not _is_ipv6(match[1]):
             raise InvalidInputError(
-                f"write an IPv6 address, and no other host, in brackets: [::1]:{PORT_DEFAULT}"
+                "a host is invalid; "
+                f"put IPv6 addresses (and only those) in brackets: [::1]:{PORT_DEFAULT}"
             )
     else:
         match = re.fullmatch(r"([A-Za-z0-9._-]+)(?::(.*))?", text)
         if match is None:
             raise InvalidInputError(
-                "a host is missing or invalid; write an IP address, or a name of letters, digits, "
-                "'.', '-' and '_'"
+                "a host is missing or invalid; "
+                "expected an IP address, or a name made of letters, digits, '.', '-' and '_'"
             )
 
     host, port = match.groups(str(PORT_DEFAULT))
     if not re.fullmatch("[0-9]{1,5}", port) or not 1 <= int(port) <= _PORT_MAX:
         raise InvalidInputError(
-            f"a port must be 1 to {_PORT_MAX}; without the colon it is {PORT_DEFAULT}"
+            "a port is invalid; "
+            f"expected a number from 1 to {_PORT_MAX}, or omit it to use {PORT_DEFAULT}"
         )
     return Address(host, int(port))
 
@@ -134,13 +140,13 @@ def _parameters(query: str) -> dict[str, str]:
         name, _, value = pair.partition("=")
         if name not in _PARAMETERS:
             raise InvalidInputError(
-                f"it has an unknown parameter; use {', '.join(_PARAMETERS)}; a token stands "
-                "before @, with %3F for ?"
+                f"unknown parameter; expected one of {', '.join(_PARAMETERS)}. A token goes "
+                "before @, with any ? escaped as %3F"
             )
         if name in values:
-            raise InvalidInputError(f"it has the parameter {name} twice; remove one")
+            raise InvalidInputError(f"the parameter {name} appears twice; remove one")
         if not value:
-            raise InvalidInputError(f"the parameter {name} is empty; give a value, or remove it")
+            raise InvalidInputError(f"the parameter {name} is empty; set a value, or remove it")
         values[name] = _unescaped(value, f"the parameter {name}")
 
     for name in values.keys() & ("fingerprint", "server_name"):
@@ -149,15 +155,17 @@ def _parameters(query: str) -> dict[str, str]:
         not values["server_name"] or BLANK.search(values["server_name"])
     ):
         raise InvalidInputError(
-            "the parameter server_name is empty or has a blank; give the name in the certificate"
+            "server_name is empty or contains whitespace; use a name from the certificate"
         )
     return values
 
 
 def _unescaped(text: str, part: str) -> str:
     if re.search("%(?![0-9a-fA-F]{2})", text):
-        raise InvalidInputError(f"{part} has a % without two hexadecimal digits; write it as %25")
+        raise InvalidInputError(f"{part} contains an invalid % escape; write a literal % as %25")
     result = decoded(unquote_to_bytes(text.encode(errors="surrogatepass")), "utf-8")
     if result is None:
-        raise InvalidInputError(f"{part} must be UTF-8 without a zero; check its % escapes")
+        raise InvalidInputError(
+            f"{part} must be UTF-8 with no NUL bytes; check its percent-encoding"
+        )
     return result

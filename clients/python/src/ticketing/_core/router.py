@@ -175,7 +175,7 @@ class Router:
             if other.phase is Phase.USABLE:
                 raise wire.ProtocolError(
                     f"handshake: {connection.address} and {other.address} both have slot {slot}; "
-                    "give the address of each node once"
+                    "list the address of each node once"
                 )
             other.slot = None
         connection.slot = slot
