@@ -52,7 +52,7 @@ class SettingsTest < Minitest::Test
   def test_a_server_name_needs_tls
     [{}, { tls: nil }, { tls: false }].each do |tls|
       error = refused { World.settings(server_name: "locks.example", **tls) }
-      assert_match(/server name "locks.example" without TLS/, error.message)
+      assert_match(/server name "locks.example".*without TLS/, error.message)
     end
     assert_equal "locks.example", World.settings(server_name: "locks.example", tls: true).server_name
   end

@@ -72,7 +72,7 @@ class TlsTest < Minitest::Test
   end
 
   def test_a_wrong_ca_is_refused
-    refuses(/certificate verify failed.*give its CA file/, tls: OTHER.ca)
+    refuses(/certificate verify failed.*pass its CA file/, tls: OTHER.ca)
   end
 
   def test_an_expired_ca_asks_for_a_restart
@@ -85,7 +85,7 @@ class TlsTest < Minitest::Test
   end
 
   def test_a_private_ca_is_not_a_system_root
-    refuses(/certificate verify failed.*give its CA file/, tls: true)
+    refuses(/certificate verify failed.*pass its CA file/, tls: true)
   end
 
   def test_a_wrong_host_name_is_refused

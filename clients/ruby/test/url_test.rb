@@ -72,7 +72,7 @@ class UrlTest < Minitest::Test
   def test_a_token_in_the_wrong_place_is_not_shown
     url = "ticketing://#{TOKEN}@127.0.0.1"
     assert_includes refusal { Idle.from_url(URI(url)) }, "String"
-    assert_includes refusal { Idle.from_url("ticketing://#{TOKEN}") }, "loopback"
+    assert_includes refusal { Idle.from_url("ticketing://#{TOKEN}") }, "client token"
     assert_includes refusal { Idle.from_env({ "TICKETING_ADDRESSES" => url }) }, "TICKETING_URL"
     %w[TICKETING_FINGERPRINT TICKETING_TLS].each do |name|
       assert_includes refusal { Idle.from_env({ name => TOKEN }) }, name
@@ -123,10 +123,10 @@ class UrlTest < Minitest::Test
     assert_equal [TOKEN, context, 7, listener], [made.token, made.tls, made.pending_limit, made.listener]
     assert_equal TOKEN, Idle.from_url("ticketing://#{TOKEN}@a", token: TOKEN).token
     ["ticketing://#{TOKEN}-other@a", "ticketing://a?token_file=t"].each do |url|
-      assert_includes refusal { Idle.from_url(url, token: TOKEN) }, "argument token"
+      assert_includes refusal { Idle.from_url(url, token: TOKEN) }, "token argument"
     end
     ["ticketing://localhost", "ticketings://localhost?ca=ca.pem"].each do |url|
-      assert_includes refusal { Idle.from_url(url, tls: context) }, "argument tls"
+      assert_includes refusal { Idle.from_url(url, tls: context) }, "tls argument"
     end
     assert_includes refusal { Idle.from_url("ticketings://localhost", tls: false) }, "SSLContext"
   end

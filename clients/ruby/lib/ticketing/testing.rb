@@ -29,8 +29,8 @@ module Ticketing
       @ticketing_server ||= DevServer.start(**options)
       return @ticketing_server if options.empty? || options == @ticketing_options
 
-      raise DevServerError, "the test's server runs already with other options; give them in the first " \
-                            "call of ticketing_server, before ticketing_broker"
+      raise DevServerError, "the test's server is already running with different options; " \
+                            "pass them in the first call to ticketing_server, before ticketing_broker"
     end
 
     # Returns this test's broker, which connects to {#ticketing_server} and is closed after the test.

@@ -37,7 +37,7 @@ module Ticketing
         text = Text.transcoded(value)
         refuse("#{source} is not valid Unicode") unless text&.valid_encoding?
         if text.include?("://")
-          refuse("#{source} looks like a URL, which may have a token, and names are logged")
+          refuse("#{source} looks like a URL, which may contain a token, and names are logged")
         end
 
         name = Text.cleaned(text).freeze
@@ -47,7 +47,7 @@ module Ticketing
       end
 
       def refuse(problem)
-        raise InvalidInputError, "#{problem}; give a name of 1 to #{Limits::CLIENT_NAME_SIZE_BYTES_MAX} " \
+        raise InvalidInputError, "#{problem}; use a name of 1 to #{Limits::CLIENT_NAME_SIZE_BYTES_MAX} " \
                                  'bytes of UTF-8, or "off" to send no name'
       end
 

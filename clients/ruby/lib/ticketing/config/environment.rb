@@ -60,7 +60,7 @@ module Ticketing
       end
 
       def check_present(name, text)
-        refuse("#{name} is empty; give it a value, or unset it") if text.empty?
+        refuse("#{name} is empty; set a value, or unset it") if text.empty?
       end
 
       def check_no_url(name, text)
@@ -68,20 +68,20 @@ module Ticketing
       end
 
       def addresses(text)
-        refuse("an address is host:port, not a URL; set #{URL} instead") if text.include?("@")
+        refuse("an address must be host:port, not a URL; set #{URL} instead") if text.include?("@")
         Url.hosts(text)
       end
 
       def mode(text)
         %w[off system insecure].find { |mode| mode == text.downcase } or
-          refuse("it must be off, system or insecure; #{NAMES[:ca]} names a CA file")
+          refuse("it must be off, system or insecure; for a CA file, set #{NAMES[:ca]}")
       end
 
       def check_exclusions(given)
         [%i[token token_file], %i[tls ca]].each do |one, other|
           next unless given[one] && given[other]
 
-          refuse("#{NAMES[one]} and #{NAMES[other]} exclude each other; unset one of them")
+          refuse("#{NAMES[one]} and #{NAMES[other]} are both set; unset one of them")
         end
       end
 

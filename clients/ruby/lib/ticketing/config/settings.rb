@@ -79,7 +79,7 @@ module Ticketing
         wait = 0 if wait.nil? && wait_max
         unless real?(wait) && real?(lease) && real?(budget)
           raise InvalidInputError,
-                "wait, lease and budget: give numbers of seconds; wait_max can replace wait"
+                "wait, lease and budget must be numbers of seconds; wait_max can replace wait"
         end
 
         check_wait(wait)
@@ -95,7 +95,7 @@ module Ticketing
       def check_timeout(seconds)
         return seconds.to_f if real?(seconds) && !seconds.to_f.nan?
 
-        raise InvalidInputError, "timeout #{seconds.inspect}: give a number of seconds"
+        raise InvalidInputError, "timeout #{seconds.inspect}: expected a number of seconds"
       end
 
       # @return [String] the client token's bytes without a trailing newline, or an empty String for nil
@@ -105,8 +105,9 @@ module Ticketing
         token = token.b.chomp
         size = token.bytesize
         unless size.between?(Limits::TOKEN_SIZE_BYTES_MIN, Limits::TOKEN_SIZE_BYTES_MAX)
-          raise InvalidInputError, "token: the token has #{size} bytes; give the server's client token, " \
-                                   "#{Limits::TOKEN_SIZE_BYTES_MIN} to #{Limits::TOKEN_SIZE_BYTES_MAX} bytes"
+          raise InvalidInputError, "token: the token has #{size} bytes; use the server's client token, " \
+                                   "which must be #{Limits::TOKEN_SIZE_BYTES_MIN} to " \
+                                   "#{Limits::TOKEN_SIZE_BYTES_MAX} bytes"
         end
 
         token.freeze
@@ -115,28 +116,28 @@ module Ticketing
       # Checks a key: 1-128 bytes of UTF-8 without space, LF and CR.
       # @return [String] its bytes
       def check_key(key)
-        raise InvalidInputError, "a key is a #{key.class}: give a String" unless key.is_a?(String)
+        raise InvalidInputError, "a key must be a String, not #{key.class}" unless key.is_a?(String)
 
         text = Text.transcoded(key)
         size_max = Limits::KEY_SIZE_BYTES_MAX
         return text.b.freeze if text&.valid_encoding? && !text.match?(/[ \n\r]/) &&
                                 text.bytesize.between?(Limits::KEY_SIZE_BYTES_MIN, size_max)
 
-        raise InvalidInputError, "key #{quoted(key[0, size_max])} (#{key.bytesize} bytes): a key is 1 to " \
-                                 "#{size_max} bytes of UTF-8 without space, LF and CR"
+        raise InvalidInputError, "key #{quoted(key[0, size_max])} (#{key.bytesize} bytes): a key must be 1 " \
+                                 "to #{size_max} bytes of UTF-8, with no spaces or line breaks"
       end
 
       # Returns 1-16 keys in ascending byte order without duplicates.
       def check_keys(keys)
         unless keys.respond_to?(:each) && !keys.is_a?(Hash)
-          raise InvalidInputError, "keys is a #{keys.class}: give a collection of Strings"
+          raise InvalidInputError, "keys must be a collection of Strings, not #{keys.class}"
         end
 
         set = keys.map { |key| check_key(key) }.uniq.sort.freeze
         return set if set.size.between?(1, Limits::SET_KEY_COUNT_MAX)
 
         raise InvalidInputError,
-              "a key set of #{set.size}: give 1 to #{Limits::SET_KEY_COUNT_MAX} distinct keys"
+              "the key set has #{set.size} keys; expected 1 to #{Limits::SET_KEY_COUNT_MAX} distinct keys"
       end
 
       # Converts validated binary keys back to UTF-8 Strings for the program.
@@ -186,15 +187,15 @@ module Ticketing
         return if budget >= 0 && budget < lease # False for NaN.
 
         raise InvalidInputError,
-              "work budget #{budget} s: it must be from 0 to less than the lease of #{lease} s"
+              "work budget #{budget} s: it must be at least 0 and less than the lease of #{lease} s"
       end
 
       def check_hold_max(seconds, lease)
         fits = real?(seconds) && (lease..Limits::HOLD_SECONDS_MAX).cover?(seconds)
         return seconds.to_i if fits && (seconds % 1).zero?
 
-        raise InvalidInputError, "hold_max #{seconds.inspect}: it must be whole seconds, from the lease of " \
-                                 "#{lease} s to #{Limits::HOLD_SECONDS_MAX} s (30 days)"
+        raise InvalidInputError, "hold_max #{seconds.inspect}: it must be a whole number of seconds, from " \
+                                 "the lease of #{lease} s to #{Limits::HOLD_SECONDS_MAX} s (30 days)"
       end
 
       def check_lease(lease)
@@ -214,7 +215,7 @@ module Ticketing
     def refuse_urls(addresses)
       return unless addresses.any? { |address| address.to_s.b.match?(%r{://|@}) }
 
-      raise InvalidInputError, "an address is host:port, not a URL; give a URL to Ticketing.from_url"
+      raise InvalidInputError, "an address must be host:port, not a URL; pass a URL to Ticketing.from_url"
     end
 
     def check_count(fingerprint)
@@ -222,7 +223,7 @@ module Ticketing
       return if (fingerprint ? [3, 5] : [1]).include?(count)
 
       raise InvalidInputError,
-            "#{count} addresses and #{fingerprint ? "a" : "no"} fingerprint: give 1 address and no " \
+            "#{count} addresses and #{fingerprint ? "a" : "no"} fingerprint: expected 1 address and no " \
             "fingerprint for a single server, or 3 or 5 addresses and a fingerprint for a cluster"
     end
 
@@ -232,14 +233,15 @@ module Ticketing
       return [fingerprint.b.strip].pack("H*") if fingerprint.b.strip.match?(/\A\h{#{digits}}\z/o)
 
       raise InvalidInputError, "fingerprint #{fingerprint.inspect}: it must be #{digits} hexadecimal " \
-                               "digits, as the server prints it"
+                               "digits, as printed by the server"
     end
 
     # Must be called after @tls is set.
     def check_server_name(name)
       return name if name.nil? || @tls
 
-      raise InvalidInputError, "TLS server name #{name.inspect} without TLS: enable TLS, or remove the name"
+      raise InvalidInputError, "TLS server name #{name.inspect} is set without TLS; " \
+                               "enable TLS, or remove the name"
     end
 
     def check_pending_limit(count)
@@ -252,13 +254,13 @@ module Ticketing
       Settings.refuse_semicolons(text.to_s)
       host, port = split(text.strip) if text.is_a?(String)
       unless port&.between?(1, 65_535)
-        raise InvalidInputError, "address #{text.inspect} is invalid; write it as host:port, and an IPv6 " \
+        raise InvalidInputError, "address #{text.inspect} is invalid; expected host:port, with an IPv6 " \
                                  "address in brackets: [::1]:#{Limits::PORT_DEFAULT}"
       end
 
       if @token.empty? && !Address.new(host).loopback?
-        raise InvalidInputError, "address #{text} without a token: give the server's client token; " \
-                                 "only loopback addresses work without one"
+        raise InvalidInputError, "address #{text} cannot be used without a token: set the server's client " \
+                                 "token; only loopback addresses work without one"
       end
 
       Address.new(host, port)

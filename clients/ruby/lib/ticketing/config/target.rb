@@ -24,7 +24,7 @@ module Ticketing
     def beside(token, context)
       token &&= Settings.check_token(token)
       if token && (self[:token_file] || values.fetch(:token, token) != token)
-        refuse("the URL has another token, or a token_file, beside the argument token; remove one of them")
+        refuse("the token argument contradicts the token or token_file in the URL; remove one of them")
       end
       check_context(context) unless context.nil?
 
@@ -38,10 +38,10 @@ module Ticketing
         refuse("a cluster needs its fingerprint: add ?fingerprint=HEX to the URL, or set " \
                "TICKETING_FINGERPRINT for from_env")
       elsif addresses.size == 1 && self[:fingerprint]
-        refuse("a single server has no fingerprint: remove it, or name all nodes of the cluster")
+        refuse("a single server has no fingerprint; remove it, or list all nodes of the cluster")
       elsif !self[:token] && !self[:token_file] && !self[:addresses].all?(&:loopback?)
-        refuse("a host that is not loopback needs the server's client token: write TOKEN@ before the " \
-               "hosts of the URL, add token_file=PATH, or set TICKETING_TOKEN for from_env")
+        refuse("a remote host needs the server's client token; put TOKEN@ before the " \
+               "hosts in the URL, add token_file=PATH, or set TICKETING_TOKEN for from_env")
       end
       self
     end
@@ -63,12 +63,12 @@ module Ticketing
 
     def check_context(context)
       unless context.is_a?(OpenSSL::SSL::SSLContext)
-        refuse("tls: beside a URL is a #{context.class}: give an OpenSSL::SSL::SSLContext; ticketings:// " \
-               "turns TLS on, and its parameter ca names a CA file")
+        refuse("with a URL, tls: must be an OpenSSL::SSL::SSLContext, not #{context.class}; ticketings:// " \
+               "turns TLS on, and its ca parameter sets the CA file")
       end
       return if self[:tls] == "system"
 
-      refuse("the argument tls contradicts the URL; remove it, or use ticketings:// without ca")
+      refuse("the tls argument contradicts the URL; remove it, or use ticketings:// without ca")
     end
 
     def trust

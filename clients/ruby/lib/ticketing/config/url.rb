@@ -14,7 +14,7 @@ module Ticketing
       # @param source [String] where the URL came from, used as the prefix of error messages
       # @return [Target]
       def parse(url, source = "URL")
-        refuse("the URL is a #{url.class}: give a String") unless url.is_a?(String)
+        refuse("the URL must be a String, not #{url.class}") unless url.is_a?(String)
         check_size(url, source)
 
         text = Text.cleaned(url)
@@ -42,7 +42,7 @@ module Ticketing
         addresses = (list.empty? ? [""] : list.split(",", -1)).map { |text| address(Text.trimmed(text)) }
         return addresses if [1, 3, 5].include?(addresses.size)
 
-        refuse("it has #{addresses.size} hosts; give 1 for a single server, or 3 or 5 for a cluster")
+        refuse("it has #{addresses.size} hosts; expected 1 for a single server, or 3 or 5 for a cluster")
       end
 
       # @return [String] the validated fingerprint, in lower-case hexadecimal
@@ -50,7 +50,7 @@ module Ticketing
         digits = 2 * Limits::FINGERPRINT_SIZE_BYTES
         return Text.utf8(text.downcase) if text.match?(/\A\h{#{digits}}\z/o)
 
-        refuse("the fingerprint must be #{digits} hexadecimal digits, as the server prints it")
+        refuse("the fingerprint must be #{digits} hexadecimal digits, as printed by the server")
       end
 
       private
@@ -63,9 +63,9 @@ module Ticketing
         values = parameters(query)
 
         if !has_tls && (values[:ca] || values[:server_name])
-          refuse("ca and server_name need TLS; begin with ticketings://")
+          refuse("ca and server_name need TLS; start the URL with ticketings://")
         end
-        refuse("it has a token and a token_file; remove one of them") if token && values[:token_file]
+        refuse("it contains both a token and token_file; remove one of them") if token && values[:token_file]
 
         values[:fingerprint] &&= fingerprint(Text.cleaned(values[:fingerprint]))
         values[:server_name] &&= server_name(Text.cleaned(values[:server_name]))
@@ -75,7 +75,7 @@ module Ticketing
       def server_name(text)
         return Text.utf8(text) unless text.empty? || Text.characters(text).any? { |one| Text.blank?(one) }
 
-        refuse("the parameter server_name is empty or has a blank; give the name in the certificate")
+        refuse("server_name is empty or contains whitespace; use a name from the certificate")
       end
 
       def mode(has_tls, ca_path)
@@ -89,17 +89,18 @@ module Ticketing
         scheme = %r{\Aticketing(s)?://}i.match(url)
         refuse("it must begin with ticketing://, or with ticketings:// for TLS") unless scheme
         if url.match?(FORBIDDEN)
-          refuse("it has a #, a space or a control character; write them as %23, %20 and so on")
+          refuse("it contains a #, a space or a control character; " \
+                 "escape # as %23, a space as %20, and so on")
         end
 
         rest, _, query = scheme.post_match.partition("?")
         authority, _, path = rest.partition("/")
-        refuse("it has a path; remove it, or write a / in the token as %2F") unless path.empty?
+        refuse("it contains a path; remove it, or escape any / in the token as %2F") unless path.empty?
         [!scheme[1].nil?, authority, query]
       end
 
       def token(escaped)
-        refuse("the token before the @ is empty; give it, or remove the @") if escaped.empty?
+        refuse("the token before the @ is empty; add the token, or remove the @") if escaped.empty?
         Settings.check_token(unescaped(escaped, "the token"))
       end
 
@@ -108,19 +109,21 @@ module Ticketing
         number = port ? port[/\A\d{1,5}\z/].to_i : Limits::PORT_DEFAULT
         return Address.new(Text.utf8(host), number) if PORTS.cover?(number)
 
-        refuse("a port must be 1 to #{PORTS.end}; without the colon it is #{Limits::PORT_DEFAULT}")
+        refuse("a port is invalid; " \
+               "expected a number from 1 to #{PORTS.end}, or omit it to use #{Limits::PORT_DEFAULT}")
       end
 
       def ipv6(text)
         match = /\A\[([\h:.]+)\](?::(.*))?\z/.match(text)
         return match if match && Address.new(match[1]).ip&.ipv6?
 
-        refuse("write an IPv6 address, and no other host, in brackets: [::1]:#{Limits::PORT_DEFAULT}")
+        refuse("a host is invalid; " \
+               "put IPv6 addresses (and only those) in brackets: [::1]:#{Limits::PORT_DEFAULT}")
       end
 
       def named(text)
         /\A([A-Za-z0-9._-]+)(?::(.*))?\z/.match(text) or
-          refuse("a host is missing or invalid; write an IP address, or a name of letters, digits, " \
+          refuse("a host is missing or invalid; expected an IP address, or a name made of letters, digits, " \
                  "'.', '-' and '_'")
       end
 
@@ -128,20 +131,20 @@ module Ticketing
         query.split("&", -1).each_with_object({}) do |pair, values|
           name, _, value = pair.partition("=")
           unless PARAMETERS.include?(name)
-            refuse("it has an unknown parameter; use #{PARAMETERS.join(", ")}; a token stands " \
-                   "before @, with %3F for ?")
+            refuse("unknown parameter; expected one of #{PARAMETERS.join(", ")}. A token goes " \
+                   "before @, with any ? escaped as %3F")
           end
-          refuse("it has the parameter #{name} twice; remove one") if values.key?(name.to_sym)
-          refuse("the parameter #{name} is empty; give a value, or remove it") if value.empty?
+          refuse("the parameter #{name} appears twice; remove one") if values.key?(name.to_sym)
+          refuse("the parameter #{name} is empty; set a value, or remove it") if value.empty?
 
           values[name.to_sym] = unescaped(value, "the parameter #{name}")
         end
       end
 
       def unescaped(text, part)
-        refuse("#{part} has a % without two hexadecimal digits; write it as %25") if text.match?(/%(?!\h\h)/)
+        refuse("#{part} contains an invalid % escape; write a literal % as %25") if text.match?(/%(?!\h\h)/)
         Text.utf8(text.gsub(/%\h\h/) { |escape| [escape[1, 2]].pack("H*") }) or
-          refuse("#{part} must be UTF-8 without a zero; check its % escapes")
+          refuse("#{part} must be UTF-8 with no NUL bytes; check its percent-encoding")
       end
 
       def refuse(message)

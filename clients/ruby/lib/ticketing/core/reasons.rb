@@ -19,7 +19,7 @@ module Ticketing
     NO_HELLO = "no handshake within 10 s; #{SERVER_SPEAKS_FIRST}".freeze
     NO_HANDSHAKE = "no handshake within 10 s; check that both sides use TLS or neither"
     SILENT = "the server stopped answering; check that it is running and reachable"
-    WRONG_NAME = "the server's certificate is for another name, so give that name as server_name"
+    WRONG_NAME = "the server's certificate is for a different name, so pass that name as server_name"
 
     UNKNOWN_CA = [
       OpenSSL::X509::V_ERR_UNABLE_TO_GET_ISSUER_CERT, OpenSSL::X509::V_ERR_UNABLE_TO_GET_ISSUER_CERT_LOCALLY,
@@ -34,13 +34,13 @@ module Ticketing
     def self.certificate(verify_result)
       case verify_result
       when OpenSSL::X509::V_ERR_CERT_NOT_YET_VALID, OpenSSL::X509::V_ERR_CERT_HAS_EXPIRED
-        "the server's certificate or its authority is not valid now, so renew it or correct this " \
+        "the server's certificate or its CA has expired or is not valid yet, so renew it or correct this " \
         "machine's clock; restart this program after changing its CA file"
       when *UNKNOWN_CA
-        "no trusted authority has signed the server's certificate, so give its CA file as ca in the URL " \
+        "the server's certificate is not signed by a trusted CA, so pass its CA file as ca in the URL " \
         "or as tls"
       when HOSTNAME_MISMATCH then WRONG_NAME
-      else "give the server a certificate for TLS servers, from an authority that may issue it"
+      else "give the server a certificate for TLS servers, from a CA that is allowed to issue it"
       end
     end
   end
