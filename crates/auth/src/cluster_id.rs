@@ -33,7 +33,7 @@ pub enum ClusterIdFault {
     )]
     Form,
     /// The id has an unknown version.
-    #[error("created by another version of ticketing-server; use that version or a new id")]
+    #[error("created by another version of ticketing-server; use that version")]
     Version,
 }
 
