@@ -233,7 +233,7 @@ fn a_variable_that_it_ignores_gets_a_warning_with_the_flag() {
     };
     let warning = "ignores TICKETING_LONG_HOLDS; pass --long-holds";
     assert!(errors(&[], "TICKETING_LONG_HOLDS", "true").contains(warning));
-    assert!(errors(&[], "TICKETING_MAX_KEYS", "5").contains("the flag --max-keys"));
+    assert!(errors(&[], "TICKETING_MAX_KEYS", "5").contains("pass --max-keys"));
     assert!(!errors(&["--long-holds"], "TICKETING_LONG_HOLDS", "true").contains("ignores"));
     assert!(!errors(&[], "TICKETING_LONG_HOLDS", "false").contains("ignores"));
 }

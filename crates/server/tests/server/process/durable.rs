@@ -383,7 +383,7 @@ fn while_the_disk_fails_new_requests_are_refused_and_admitted_ones_wait() {
         "{status}"
     );
     let released = home.run(&["release", "k", "--token", &token.get().to_string()]);
-    assert!(released.errors.contains("waits for the disk"), "{}", released.errors);
+    assert!(released.errors.contains("waiting for the disk"), "{}", released.errors);
     home.wait_for_log("cannot write TICKETING_STATE_DIR");
 
     server.limit("--fsize=unlimited:");

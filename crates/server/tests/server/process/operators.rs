@@ -153,7 +153,7 @@ fn a_proxy_without_its_server_is_not_blamed_on_tls_alone() {
     let (address, ca) = (proxy.local_addr().expect("bound"), &certificate.arguments()[1]);
     std::thread::spawn(move || drop(proxy.accept()));
     let url = format!("ticketings://{OPERATOR}@{address}?ca={ca}");
-    assert_refused(&run(&["status", "--url", &url], &[]), "that the server is running");
+    assert_refused(&run(&["status", "--url", &url], &[]), "behind any proxy is running");
 }
 
 #[test]

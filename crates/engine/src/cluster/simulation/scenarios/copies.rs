@@ -3,7 +3,7 @@
 
 use crate::cluster::membership::lineage::Lineages;
 use crate::cluster::simulation::world::Simulation;
-use crate::cluster::simulation::world::caller::release;
+use crate::cluster::simulation::world::caller::{Caller, release};
 use crate::limits::KEY_COUNT_ALWAYS;
 use crate::peer::message::{MemberReport, PeerMessage};
 use crate::requests::tests::acquire;
@@ -88,11 +88,15 @@ fn a_copy_without_memory_does_not_limit_the_cluster() {
     let mut copied = Copied::start();
     copied.report.room_bytes = Some(0);
 
-    for number in 0..=KEY_COUNT_ALWAYS {
-        copied.send_report();
-        let reply = copied.simulation.reply_to(&acquire(1, 0, 250, &format!("order-{number}")));
-        assert!(matches!(reply, Reply::Granted { .. }), "a copy's memory counts: {reply:?}");
-    }
+    // So many keys are granted without a look at the memory.
+    let keys = 1..=KEY_COUNT_ALWAYS as u64;
+    let frames: Vec<_> = keys.flat_map(|id| acquire(id, 0, 250, &format!("order-{id}"))).collect();
+    let mut caller = Caller::send(&mut copied.simulation, &frames);
+    assert!(copied.simulation.run_until(|it| caller.read(it).len() == KEY_COUNT_ALWAYS));
+
+    copied.send_report();
+    let reply = copied.simulation.reply_to(&acquire(1, 0, 250, "one-more"));
+    assert!(matches!(reply, Reply::Granted { .. }), "a copy's memory counts: {reply:?}");
 }
 
 #[test]
