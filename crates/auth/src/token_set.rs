@@ -214,13 +214,16 @@ mod tests {
     fn a_line_that_is_commented_out_in_another_way_is_a_token_with_a_warning() {
         for marker in ["//", "// ", ";", "; ", "  ;", "/* ", "-- "] {
             let line = format!("{marker}{SECOND}");
-            let set = parse(&format!("{FIRST}\n{line}\n")).expect("two tokens");
+            let set = parse(format!("{FIRST}\n{line}\n")).expect("two tokens");
             let warnings = set.warnings().concat();
             assert!(warnings.contains(&format!("line 2: {}", marker.trim())), "{warnings}");
             assert!(warnings.contains("is a valid token") && !warnings.contains(SECOND));
             assert!(set.verify(b"m", &token(&line).prove(b"m")));
         }
-        assert!(parse(&format!("{FIRST}//;")).expect("a token").warnings().is_empty());
+
+        let warnings = |text| parse(text).expect("a token").warnings().concat();
+        assert_eq!(warnings("//Vk3mQ9xTz7LpW2bYc8Rg=="), "");
+        assert!(warnings("//HnVk3mQ9xTz7LpW2bYc8Rg==").contains("is a valid token"));
     }
 
     #[test]
