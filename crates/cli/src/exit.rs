@@ -62,6 +62,10 @@ Exit codes:
   127    the command was not found
 Messages from ticketing itself go to standard error and begin with \"ticketing:\".";
 
+/// Follows advice that needs a restart of the server.
+const RESTART_PRECAUTION: &str = "If a single server has no state directory, let \
+    `ticketing-server drain` finish before you restart it, or a key can have two holders";
+
 /// An error that ends the program.
 #[derive(Debug)]
 pub(crate) struct Failure {
@@ -118,7 +122,9 @@ impl From<Error> for Failure {
             Error::Timeout | Error::Busy | Error::InsufficientLease => NOT_ACQUIRED,
             Error::Indeterminate => INDETERMINATE,
             Error::Unauthorized => UNAUTHORIZED,
-            Error::HoldRefused => HOLD_REFUSED,
+            Error::HoldRefused => {
+                return Self::new(HOLD_REFUSED, format_args!("{error}. {RESTART_PRECAUTION}"));
+            }
             _ => INTERNAL,
         };
         // Drop the client's advice to use `key_for_name`, which a shell script can't call.

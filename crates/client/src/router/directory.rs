@@ -8,7 +8,8 @@ use crate::time::clock::{self, Instant};
 pub(crate) const SPEAKS_FIRST: &str = "the server may expect TLS, or a proxy may wait for the \
     client's first byte; in this protocol the server speaks first";
 /// The likeliest fix for a missing hello, which goes before the other advice.
-const TRY_TLS: &str = "if the server uses TLS, connect with a ticketings:// URL";
+const TRY_TLS: &str = "if the server uses TLS, connect with a ticketings:// URL, and if not, \
+    check that this is its client port";
 /// The message for a connection that closes after the hello but before the authentication result.
 pub(crate) const NO_VERDICT: &str = "handshake: the server closed the connection without a result; \
     it has reached its connection limit or is stopping: check its log";

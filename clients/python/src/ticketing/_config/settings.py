@@ -128,7 +128,7 @@ def _listed(addresses: str | Sequence[str]) -> list[str]:
     listed: object = [addresses] if isinstance(addresses, str) else addresses
     if not isinstance(listed, Sequence) or not all(isinstance(text, str) for text in listed):
         raise InvalidInputError(
-            f"addresses must be a str or a list of them, not this {type(addresses).__name__}"
+            f"addresses must be a str or a list of str items (got {type(addresses).__name__})"
         )
 
     # Don't quote a URL in the error, because it may contain a token.

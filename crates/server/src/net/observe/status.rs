@@ -17,6 +17,10 @@ use ticketing_engine::cluster::health::status::{DISK_FAULT, NodeStatus};
 use ticketing_engine::requests::Counters;
 use ticketing_engine::requests::histogram::Histogram;
 
+/// Explains why a server that is ready and healthy grants nothing.
+const DRAINING: &str = "no new locks are being granted, because an operator has started a drain; \
+    ask them before you run `ticketing-server drain --cancel`";
+
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Status {
     pub(crate) unix_milliseconds: u64,
@@ -193,6 +197,9 @@ impl fmt::Display for Status {
             write_role(f, node)?;
         }
         write_messages(f, "waiting_for", waiting_for.as_slice())?;
+        if self.is_draining {
+            write_messages(f, "warning", &[DRAINING.to_owned()])?;
+        }
         if let Some(line) = self.lease_limit_line() {
             writeln!(f, "{line}")?;
         }

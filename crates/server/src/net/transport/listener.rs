@@ -26,8 +26,9 @@ impl ListenError {
     fn remedy(&self) -> &'static str {
         match self.error.kind() {
             io::ErrorKind::AddrInUse => {
-                "another process is using this address; stop it first if this server replaces it, \
-                 or else use a different port"
+                "another process is using this address. If that is a Ticketing server for the same \
+                 locks, keep using it, or drain and stop it first: separate servers do not share \
+                 locks. Otherwise, use a different port"
             }
             io::ErrorKind::AddrNotAvailable => {
                 "no network interface has this address; use one of this machine's addresses"

@@ -51,3 +51,16 @@ fn nobody_is_told_to_remove_the_key_of_a_ca() {
     assert_steps(&errors, &["private keys", "new directory"]);
     assert!(!errors.contains("remove") && !errors.contains("delete"), "{errors}");
 }
+
+#[test]
+fn a_second_or_restarted_server_says_that_it_lacks_the_earlier_locks() {
+    let log = tempfile::NamedTempFile::new().expect("a file");
+    let server = Server::start_logging(&[], log.reopen().expect("ours"));
+
+    let second = fail(&[("TICKETING_LISTEN", &server.address().to_string())]);
+    assert_steps(&second.errors, &["drain and stop", "do not share locks", "different port"]);
+
+    server.stop();
+    let log = fs::read_to_string(log).expect("text");
+    assert_steps(&log, &["without a state directory", "stop", "282 s"]);
+}

@@ -1,5 +1,6 @@
 //! `ticketing-server drain` on a single server.
 
+use super::advice::assert_steps;
 use super::rig::{Server, command, run};
 use crate::support::{Client, acquire, eventually, id, release, renewal};
 use std::ffi::OsStr;
@@ -146,6 +147,7 @@ fn a_command_that_a_stalled_server_has_not_answered_says_that_it_may_still_take_
         assert_eq!(ended.errors.contains(WARNING), is_change, "{}", ended.errors);
     }
     eventually("the drain begins", || run(&["status"], &settings).output.contains("draining true"));
+    assert_steps(&run(&["status"], &settings).output, &["\nwarning ", "drain", "ask", "--cancel"]);
 
     server.stop();
     let unsent = run(&["drain"], &settings);

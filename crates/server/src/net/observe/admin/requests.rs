@@ -213,7 +213,8 @@ async fn release(
         // no quoting is safe in every shell.
         return Err(format!(
             "the key {key} is not held with token {number}, so nothing was released; \
-             `ticketing-server locks KEY` shows who holds it now"
+             `ticketing-server locks KEY` shows who holds it now. Stop that holder before you \
+             release its lock, or it will keep working alongside the next one"
         ));
     };
     operator.log_release(key, number, &holder);

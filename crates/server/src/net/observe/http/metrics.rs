@@ -124,7 +124,7 @@ impl Metrics {
             .by("outcome", renewals);
         self.counter("leases_expired_total", "Locks that expired without a release.")
             .set(counters.expired);
-        self.counter("grants_reclaimed_total", "Undeliverable, skipped or force-released grants.")
+        self.counter("grants_reclaimed_total", "Grants revoked by the server or an operator.")
             .set(counters.reclaimed);
 
         self.histogram("wait_seconds", "Time in the queue before a grant.", &counters.waits());

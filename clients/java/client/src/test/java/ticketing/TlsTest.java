@@ -139,7 +139,7 @@ class TlsTest {
     @ParameterizedTest
     @ValueSource(strings = {"TLSv1.2", "TLSv1.3"})
     void anotherAuthorityIsRefused(String version) throws Exception {
-        assertRemedy("CA", attempt(authority("other"), version));
+        assertRemedy("trusted CA", attempt(authority("other"), version));
         assertRemedy("CA", attempt(TlsOptions.systemRoots(), version));
     }
 
