@@ -183,7 +183,8 @@ async fn the_tls_handshake_fails() {
             right,
             &with_theirs,
             "TLS: invalid peer certificate: UnknownIssuer; the server's certificate is not signed \
-             by a trusted CA; add its CA to this client's CA file and restart the client, or add \
+             by a trusted CA; add its CA to this client's CA file (ca= in the URL, or \
+             TICKETING_TLS_CA instead of TICKETING_TLS) and restart the client, or add \
              any missing intermediate certificate on the server"
         ),
         unreachable(
