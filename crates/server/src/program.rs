@@ -83,7 +83,8 @@ enum Command {
     /// Force the release of a key. Stop the holder first, because it will not be told that it has
     /// lost the lock.
     Release(release::Arguments),
-    /// Show the state of a running server; the exit code is 0 if it is ready for clients.
+    /// Show the state of a running server; the exit code is 0 if it is ready for clients, even
+    /// during a drain.
     Status(status::Arguments),
     /// If this node is the cluster's leader, hand over to another node and continue as a follower.
     StepDown,

@@ -59,7 +59,7 @@ test("what is wrong with an image is said with its remedy", () => {
     assert.equal(fault(image), undefined, image);
   }
   const cases = [
-    ["", /is missing\. Type/],
+    ["", /is missing\. Use the format/],
     ["locks:", /has no tag after ":"/],
     ["locks:-1", /has an invalid tag/],
     ["locks@sha256:0a", /has an invalid digest/],

@@ -174,10 +174,10 @@ async fn the_tls_handshake_fails() {
         unreachable(
             right,
             &[],
-            "no answer yet; if the server uses TLS, connect with a ticketings:// URL, and if not, \
-             check that this is its client port (the server may expect TLS, or a proxy may wait \
-             for the client's first byte; in this protocol the server speaks first). Otherwise, \
-             the wait ended while the connection was still being made: wait longer"
+            "no answer yet; if the server uses TLS, connect with a ticketings:// URL. Also check \
+             that this is its client port (details: the server may expect TLS, or a proxy may wait \
+             for the client's first byte; in this protocol the server speaks first; the wait ended \
+             while the connection was still being made: wait longer)"
         ),
         unreachable(
             right,

@@ -294,3 +294,12 @@ async fn a_message_quotes_little_of_a_long_variable() {
         assert!(code(&output) == 64 && stderr(&output).len() < 500, "{name}: {output:?}");
     }
 }
+
+#[tokio::test]
+async fn a_token_on_the_command_line_is_not_steered_into_a_path() {
+    let arguments = ["lock", "k", "--token", "s3cr3t", "--", "true"];
+    let output = output(without_variables(&arguments)).await;
+    let shown = stderr(&output);
+    assert!(shown.contains("set TICKETING_TOKEN,"), "{shown}");
+    assert!(!shown.contains("similar") && !shown.contains("s3cr3t"), "{shown}");
+}

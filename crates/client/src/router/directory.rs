@@ -8,8 +8,8 @@ use crate::time::clock::{self, Instant};
 pub(crate) const SPEAKS_FIRST: &str = "the server may expect TLS, or a proxy may wait for the \
     client's first byte; in this protocol the server speaks first";
 /// The likeliest fix for a missing hello, which goes before the other advice.
-const TRY_TLS: &str = "if the server uses TLS, connect with a ticketings:// URL, and if not, \
-    check that this is its client port";
+const TRY_TLS: &str = "if the server uses TLS, connect with a ticketings:// URL. Also check that \
+    this is its client port";
 /// The message for a connection that closes after the hello but before the authentication result.
 pub(crate) const NO_VERDICT: &str = "handshake: the server closed the connection without a result; \
     it has reached its connection limit or is stopping: check its log";
@@ -170,13 +170,15 @@ impl Entry {
                 Some("no answer yet to the DNS lookup; check the name servers".into())
             }
             (Step::Hello, None) => {
-                Some(format!("no answer yet; {TRY_TLS} ({SPEAKS_FIRST}). Otherwise, {CONNECTING}"))
+                Some(format!("no answer yet; {TRY_TLS} (details: {SPEAKS_FIRST}; {CONNECTING})"))
             }
             (Step::Other, None) => Some(format!("no answer yet; {CONNECTING}")),
             // `NO_VERDICT` means that this server has sent a hello before, so don't suggest that it
             // expects TLS.
             (Step::Hello, Some(NO_VERDICT)) | (Step::Other, Some(_)) => None,
-            (Step::Hello, Some(_)) => Some(format!("no answer yet; {TRY_TLS} ({SPEAKS_FIRST})")),
+            (Step::Hello, Some(_)) => {
+                Some(format!("no answer yet; {TRY_TLS} (details: {SPEAKS_FIRST})"))
+            }
         }
     }
 

@@ -14,10 +14,14 @@ pub(crate) struct Arguments {
     key: String,
     /// The fencing token that `ticketing-server locks` shows for the key. If the key now has a
     /// different holder, nothing changes.
-    #[arg(long, value_name = "FENCING_TOKEN")]
+    #[arg(long, value_name = "FENCING_TOKEN", value_parser = parse_token)]
     token: NonZeroU64,
     #[command(flatten)]
     url: UrlFlag,
+}
+
+fn parse_token(text: &str) -> Result<NonZeroU64, &'static str> {
+    text.parse().map_err(|_| "expected the number that `ticketing-server locks KEY` shows as TOKEN")
 }
 
 pub(crate) fn run(

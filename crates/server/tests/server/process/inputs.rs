@@ -92,6 +92,7 @@ fn settings_may_stand_after_a_command() {
         (&["cluster", "new", "--slots", "a,b"], "--slots: lists 2 slots"),
         (&["check", "--state-dir"], "a value is required for '--state-dir"),
         (&["release", "k", "--token", "x"], "--token <FENCING_TOKEN>"),
+        (&["release", "k", "--token", "0"], "ticketing-server locks KEY"),
         (&["locks", "--", "--slot", "1"], "unexpected argument '1'"),
     ] {
         let ended = run(&[&FREE_PORT[..], arguments].concat(), &[]);
