@@ -88,7 +88,7 @@ func TestDeadlineNamesAWrongCA(t *testing.T) {
 			conn.Close()
 		}
 	}()
-	waitDeadlineCause(t, open(t, s, WithTLS(trust(t, newAuthority(t)))), "give the client the CA file")
+	waitDeadlineCause(t, open(t, s, WithTLS(trust(t, newAuthority(t)))), "give the client a CA file")
 }
 
 func TestDeadlineNamesALongAttempt(t *testing.T) {

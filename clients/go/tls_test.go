@@ -129,7 +129,7 @@ func refuses(t *testing.T, server authority, config *tls.Config) error {
 
 func TestWrongCAIsRefused(t *testing.T) {
 	err := refuses(t, newAuthority(t), trust(t, newAuthority(t)))
-	expectCause(t, err, "give the client the CA file")
+	expectCause(t, err, "give the client a CA file")
 	var unknown x509.UnknownAuthorityError
 	if !errors.As(err, &unknown) {
 		t.Fatal(err)

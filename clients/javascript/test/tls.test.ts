@@ -102,7 +102,7 @@ test("the reason for a refused certificate has the remedy", async () => {
   const { address } = await serve({ tls: { cert, key } });
   const reasonFor = (tls: TlsOptions): Promise<string> =>
     new Promise((resolve) => connect(address, { tls, listener: { disconnected: ({ reason }) => resolve(reason) } }));
-  assert.match(await reasonFor({ ca: otherCa }), /give the client the CA file/);
+  assert.match(await reasonFor({ ca: otherCa }), /give the client a CA file/);
   assert.match(await reasonFor({ ca, serverName: "elsewhere.test" }), /set the TLS server name/);
 });
 
