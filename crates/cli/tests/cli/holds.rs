@@ -51,7 +51,8 @@ async fn a_refused_hold_runs_nothing_and_frees_the_key() {
     let server = Server::start(script).await;
     let output = run(&server, "1h", "echo ran").await;
     assert_eq!((code(&output), stdout(&output)), (78, ""), "{output:?}");
-    assert!(stderr(&output).ends_with("TICKETING_LONG_HOLDS=true\n"), "{output:?}");
+    assert!(stderr(&output).contains("TICKETING_LONG_HOLDS=true"), "{output:?}");
+    assert!(stderr(&output).contains("ticketing-server drain"), "{output:?}");
     assert_eq!(server.opcodes(), "AGR");
 }
 

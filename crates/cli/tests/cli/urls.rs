@@ -297,6 +297,9 @@ async fn a_message_quotes_little_of_a_long_variable() {
 
 #[tokio::test]
 async fn a_token_on_the_command_line_is_not_steered_into_a_path() {
+    let of_job = output(without_variables(&["lock", "k", "./job", "--token", "x"])).await;
+    assert!(stderr(&of_job).contains("put '--' before the command"), "{of_job:?}");
+
     let arguments = ["lock", "k", "--token", "s3cr3t", "--", "true"];
     let output = output(without_variables(&arguments)).await;
     let shown = stderr(&output);
