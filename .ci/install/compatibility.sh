@@ -1,4 +1,7 @@
 #!/usr/bin/env bash
-# OpenSSL, and the linter and the type checker of the Python client.
+# OpenSSL, Ruby, and the linter and the type checker of the Python client.
 set -euo pipefail
+. "$(dirname "$0")/../lib/install.sh"
+
+program ruby ruby
 exec "$(dirname "$0")/python.sh"

@@ -25,7 +25,6 @@ SERIALISED = {
     "clients/python/tests/released/{}-pickles.json": [sys.executable, f"{HOME}/write_pickles.py"],
     "clients/ruby/test/released/{}-marshalled.json": ["ruby", f"{HOME}/write_marshalled.rb"],
 }
-SERIALISED_SINCE = "c947ddb"
 SECTION = re.compile(r"^## (\d[\w.-]*)(?:.*\(([0-9a-f]{7})\))?", re.M)
 
 #: The version of each commit, the oldest first.
@@ -56,11 +55,29 @@ def check_examples(releases: Releases) -> Iterator[str]:
             yield f"{RUST_TESTS} does not include {page}"
 
 
+def serialise(commit: str) -> dict[str, bytes]:
+    """Runs the commands of SERIALISED with the clients of a release."""
+    with tempfile.TemporaryDirectory() as source:
+        git("archive", "--output", f"{source}/clients.tar", f"{commit}:clients", "python", "ruby")
+        subprocess.run(["tar", "-xf", "clients.tar"], cwd=source, check=True)
+        libraries = {"PYTHONPATH": f"{source}/python/src", "RUBYLIB": f"{source}/ruby/lib"}
+        return {
+            pattern: subprocess.check_output(command, env=os.environ | libraries)
+            for pattern, command in SERIALISED.items()
+        }
+
+
+def unstored_errors(releases: Releases) -> Iterator[tuple[Path, bytes]]:
+    """The newest release needs a file only if its errors differ from the last ones stored."""
+    for pattern, errors in serialise(list(releases)[-1]).items():
+        *earlier, file = (Path(pattern.format(commit)) for commit in releases)
+        stored = [each.read_bytes() for each in earlier if each.exists()]
+        if not file.exists() and stored[-1:] != [errors]:
+            yield file, errors
+
+
 def check_serialised(releases: Releases) -> Iterator[str]:
-    commits = list(releases)
-    for commit in commits[commits.index(SERIALISED_SINCE) :]:
-        files = (Path(pattern.format(commit)) for pattern in SERIALISED)
-        yield from (f"{file} is missing" for file in files if not file.exists())
+    return (f"{file} is missing" for file, _ in unstored_errors(releases))
 
 
 def stored_cases(path: Path) -> set[str]:
@@ -83,17 +100,11 @@ def check_state(releases: Releases) -> Iterator[str]:
         yield f"{TABLE} lacks {commit}, which has state directories"
 
 
-def add(commit: str) -> None:
+def add(releases: Releases) -> None:
     for client in CLIENTS:
-        write_page(client, commit)
-    with tempfile.TemporaryDirectory() as source:
-        git("archive", "--output", f"{source}/clients.tar", f"{commit}:clients", "python", "ruby")
-        subprocess.run(["tar", "-xf", "clients.tar"], cwd=source, check=True)
-        libraries = {"PYTHONPATH": f"{source}/python/src", "RUBYLIB": f"{source}/ruby/lib"}
-        for pattern, command in SERIALISED.items():
-            file = Path(pattern.format(commit))
-            if not file.exists():
-                file.write_bytes(subprocess.check_output(command, env=os.environ | libraries))
+        write_page(client, list(releases)[-1])
+    for file, errors in unstored_errors(releases):
+        file.write_bytes(errors)
 
 
 def check(releases: Releases) -> None:
@@ -112,7 +123,7 @@ def main() -> None:
         if not git("rev-parse", "--revs-only", commit):
             sys.exit(f"error: found no commit {commit}; use a clone with the whole history")
     if sys.argv[1:]:
-        add(list(releases)[-1])
+        add(releases)
     else:
         check(releases)
 

@@ -49,12 +49,13 @@ class ReleasesTest(unittest.TestCase):
         self.old = release("```rust\nold()\n```\n")
         self.new = release("```rust\nold()\n```\n<!-- run: a: b -->\n```sh\nnew()\n```\n")
         self.table = {self.old: "1.0.0", self.new: "1.0.1"}
+        errors = dict.fromkeys(SERIALISED, b"errors")
+        self.enterContext(patch.object(releases, "serialise", return_value=errors))
         write(PROJECT, 'version = "1.0.2"\n')
         write("CHANGELOG.md", f"## 1.0.2, 2027-01-01\n## 1.0.1 ({self.new})\n## 1.0.0\n")
 
     def check(self) -> None:
-        with patch.object(releases, "SERIALISED_SINCE", self.old):
-            releases.check(self.table)
+        releases.check(self.table)
 
     def expect(self, error: str) -> None:
         self.assertRaisesRegex(SystemExit, error, self.check)
@@ -79,6 +80,17 @@ class ReleasesTest(unittest.TestCase):
         for pattern in SERIALISED:
             Path(pattern.format(self.new)).unlink()
             self.expect(f"{pattern.format(self.new)} is missing")
+
+    def test_unchanged_errors_are_stored_once(self) -> None:
+        unchanged, changed = SERIALISED
+        write(unchanged.format(self.old), "errors")
+        for pattern in SERIALISED:
+            Path(pattern.format(self.new)).unlink()
+
+        releases.add(self.table)
+        self.assertFalse(Path(unchanged.format(self.new)).exists())
+        self.assertEqual(Path(changed.format(self.new)).read_text(), "errors")
+        self.check()
 
     def test_a_missing_state_directory(self) -> None:
         write_state(self.new, ["single-stopped"])
