@@ -100,7 +100,7 @@ pub fn main() -> ExitCode {
     let parent = Parent::find();
     let inherited = Inherited::find();
 
-    let (Reading::<Arguments> { mut arguments, mut faults }, env_files) =
+    let (Reading::<Arguments> { mut arguments, mut faults }, env_files, dropped) =
         config::read_with_files(std::env::args_os(), std::env::vars_os());
     if let Some(arguments) = &mut arguments {
         arguments.settings.env_files = env_files;
@@ -110,7 +110,7 @@ pub fn main() -> ExitCode {
     let format = format_of_errors(arguments.as_ref());
     let result = match arguments {
         Some(Arguments { command: Some(Command::Check(command)), settings }) => {
-            check::run(&command, &settings, &faults)
+            check::run(&command, &settings, &faults, &dropped)
         }
         Some(Arguments { command, settings }) if faults.is_empty() => match command {
             Some(Command::Certificates(command)) => certificates::run(&command),

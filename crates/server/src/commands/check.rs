@@ -3,6 +3,7 @@
 use crate::commands::output::{print, print_warnings, report};
 use crate::config::{ConfigError, EnvFiles, Settings};
 use crate::net::{Findings, check};
+use std::ffi::OsString;
 use std::path::PathBuf;
 use std::process::ExitCode;
 
@@ -20,8 +21,9 @@ pub(crate) fn run(
     arguments: &Arguments,
     settings: &Settings,
     config_faults: &[ConfigError],
+    dropped: &[OsString],
 ) -> Result<ExitCode, Box<dyn std::error::Error>> {
-    let Findings { mut faults, mut warnings, notes } = check(settings, config_faults);
+    let Findings { mut faults, mut warnings, notes } = check(settings, config_faults, dropped);
     if let Some(path) = &arguments.expect_env {
         EnvFiles::compare(path, &mut faults, &mut warnings);
     }

@@ -33,11 +33,12 @@ pub fn read<P: Parser>(
     read_with_files(arguments, variables).0
 }
 
-/// Like [`read`], but also returns the value for [`Settings::env_files`].
+/// Like [`read`], but also returns the value for [`Settings::env_files`], and the variable names of
+/// the invalid settings that were left out.
 pub(crate) fn read_with_files<P: Parser>(
     arguments: impl Iterator<Item = OsString>,
     variables: impl Iterator<Item = (OsString, OsString)>,
-) -> (Reading<P>, EnvFiles) {
+) -> (Reading<P>, EnvFiles, Vec<OsString>) {
     let mut arguments = with_settings_first(&P::command(), arguments);
     let is_dev = dev::is_asked_for(&arguments);
     let mut variables: Vec<_> = variables.collect();
@@ -58,8 +59,10 @@ pub(crate) fn read_with_files<P: Parser>(
         |error: &mut clap::Error| ConfigError::Value(explain(error, |name| files.place_of(name)));
     let command = if is_dev { dev::adapt(P::command()) } else { P::command() };
     let mut command = help::hide_secrets(command);
+    let mut dropped = Vec::new();
     for fault in &faults {
         if let ConfigError::VariableNotText(name) = fault {
+            dropped.push(name.into());
             command = command.mut_args(|arg| match arg.get_env() {
                 Some(variable) if variable == name.as_str() => arg.env(Resettable::Reset),
                 _ => arg,
@@ -85,9 +88,9 @@ pub(crate) fn read_with_files<P: Parser>(
         if is_new {
             faults.push(fault);
         }
-        match without_fault(command, &mut arguments, &error) {
+        match without_fault(command, &mut arguments, &mut dropped, &error) {
             Some(rest) if is_new => command = rest,
-            _ => return (Reading { arguments: None, faults }, files),
+            _ => return (Reading { arguments: None, faults }, files, dropped),
         }
     };
 
@@ -101,7 +104,7 @@ pub(crate) fn read_with_files<P: Parser>(
 
     let arguments = P::from_arg_matches_mut(&mut matches);
     let arguments = arguments.map_err(|mut error| faults.push(fault_of(&mut error))).ok();
-    (Reading { arguments, faults }, files)
+    (Reading { arguments, faults }, files, dropped)
 }
 
 /// Moves the settings' non-global flags in front of the subcommand, where clap expects them. Making
@@ -153,11 +156,12 @@ fn with_settings_first(
 /// Removes the cause of `error`, so that parsing can be retried to find more errors.
 ///
 /// If a required argument is missing, this drops all `requires` rules from `command`. If a setting
-/// is invalid, it removes the setting's flag from `arguments` and makes `command` ignore its
-/// environment variable. Returns `None` for any other error.
+/// is invalid, it removes the setting's flag from `arguments`, makes `command` ignore its
+/// environment variable, and adds that to `dropped`. Returns `None` for any other error.
 fn without_fault(
     command: Command,
     arguments: &mut Vec<OsString>,
+    dropped: &mut Vec<OsString>,
     error: &clap::Error,
 ) -> Option<Command> {
     if error.kind() == ErrorKind::MissingRequiredArgument {
@@ -166,8 +170,9 @@ fn without_fault(
     }
 
     let flag = error.get(ContextKind::InvalidArg)?.to_string();
-    let setting = setting_of(&Settings::command(), &flag)?.get_id().clone();
+    let setting = setting_of(&Settings::command(), &flag)?.clone();
     let long = flag.split(' ').next()?;
+    dropped.extend(setting.get_env().map(OsString::from));
 
     let with_value = format!("{long}=");
     let mut is_value = false;
@@ -179,11 +184,9 @@ fn without_fault(
         is_kept
     });
 
-    Some(command.mut_args(
-        |arg| {
-            if *arg.get_id() == setting { arg.env(Resettable::Reset) } else { arg }
-        },
-    ))
+    Some(command.mut_args(|arg| {
+        if arg.get_id() == setting.get_id() { arg.env(Resettable::Reset) } else { arg }
+    }))
 }
 
 #[cfg(test)]

@@ -64,3 +64,15 @@ fn a_second_or_restarted_server_says_that_it_lacks_the_earlier_locks() {
     let log = fs::read_to_string(log).expect("text");
     assert_steps(&log, &["without a state directory", "stop", "282 s"]);
 }
+
+#[test]
+fn a_guessed_flag_for_the_port_leads_to_the_real_one() {
+    let errors = run(&["--port", "7000"], &[]).errors;
+    assert!(errors.contains("--listen 127.0.0.1:"), "{errors}");
+}
+
+#[test]
+fn a_release_without_a_token_says_where_to_find_it_and_to_stop_the_holder() {
+    let errors = run(&["release", "key"], &[]).errors;
+    assert!(errors.contains("Stop the holder") && errors.contains("locks KEY"), "{errors}");
+}
