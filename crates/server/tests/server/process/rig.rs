@@ -15,6 +15,8 @@ use ticketing_test_servers::{Process, free_address, output_of};
 
 pub(crate) const NOTHING: &[(&str, &str)] = &[];
 pub(crate) const PROGRAM: &Program = &Program;
+pub(crate) static NAMED_PROGRAM: LazyLock<Option<OsString>> =
+    LazyLock::new(|| std::env::var_os("TICKETING_TEST_SERVER"));
 
 /// The path of the server under test: the one that cargo has built, unless the variable names
 /// another, such as a published one.
@@ -22,9 +24,7 @@ pub(crate) struct Program;
 
 impl AsRef<OsStr> for Program {
     fn as_ref(&self) -> &OsStr {
-        static NAMED: LazyLock<Option<OsString>> =
-            LazyLock::new(|| std::env::var_os("TICKETING_TEST_SERVER"));
-        NAMED.as_deref().unwrap_or(env!("CARGO_BIN_EXE_ticketing-server").as_ref())
+        NAMED_PROGRAM.as_deref().unwrap_or(env!("CARGO_BIN_EXE_ticketing-server").as_ref())
     }
 }
 

@@ -2,8 +2,11 @@
 
 use super::rig::{Cluster, NODE_COUNT};
 use crate::process::old_directories::Fixture;
+use crate::process::rig::NAMED_PROGRAM;
 use crate::support::PATIENCE;
-use ticketing_test_servers::releases::{self, DURABLE_LOG, STORES_AT_STOP, STORES_NOTHING};
+use ticketing_test_servers::releases::{
+    self, DURABLE_LOG, LAST_DIRECTORY_CHANGE, STORES_AT_STOP, STORES_NOTHING,
+};
 
 /// A cluster with the identity of a fixture and copies of its directories, on other addresses.
 struct Upgraded {
@@ -53,7 +56,7 @@ fn nodes_of_the_first_release_start_and_say_that_they_have_no_locks() {
 
 #[test]
 fn the_locks_of_a_stopped_cluster_go_on_and_survive_the_next_stop() {
-    for commit in releases::since(STORES_AT_STOP) {
+    for commit in releases_to_open(STORES_AT_STOP) {
         expect_locks(commit, "cluster-stopped");
         expect_locks(commit, "cluster-stopped-after-restarts");
     }
@@ -61,10 +64,20 @@ fn the_locks_of_a_stopped_cluster_go_on_and_survive_the_next_stop() {
 
 #[test]
 fn the_locks_of_a_killed_durable_cluster_go_on_and_survive_the_next_stop() {
-    for commit in releases::since(DURABLE_LOG) {
+    for commit in releases_to_open(DURABLE_LOG) {
         expect_locks(commit, "cluster-killed");
         expect_locks(commit, "cluster-killed-with-snapshots");
     }
+}
+
+/// Starting a cluster is slow, so only a published server opens the directories of every release.
+/// Other builds skip the releases between the last change of format and the newest.
+fn releases_to_open(first: &'static str) -> impl Iterator<Item = &'static str> {
+    releases::since(first).filter(|commit| {
+        let is_repeat =
+            releases::since(LAST_DIRECTORY_CHANGE).skip(1).any(|later| later == *commit);
+        !is_repeat || *commit == releases::newest() || NAMED_PROGRAM.is_some()
+    })
 }
 
 fn expect_locks(commit: &str, name: &str) {
