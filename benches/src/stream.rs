@@ -22,7 +22,6 @@ impl Certificate {
             rcgen::generate_simple_self_signed(["127.0.0.1".into()]).map_err(Error::other)?;
         let mut roots = RootCertStore::empty();
         roots.add(made.cert.der().clone()).map_err(Error::other)?;
-        #[allow(deprecated, reason = "ring is the only provider in this build")]
         let client = ClientConfig::builder().with_root_certificates(roots).with_no_client_auth();
         let certificate = Self { folder: TempDir::new()?, client: Arc::new(client) };
         fs::write(certificate.chain(), made.cert.pem())?;

@@ -52,7 +52,6 @@ impl Clients {
     fn of(server: &Server) -> Result<Self, Box<dyn Error>> {
         let mut roots = RootCertStore::empty();
         roots.add(CertificateDer::from_pem_file(server.certificate())?)?;
-        #[allow(deprecated, reason = "newer rustls warns that ring is not post-quantum")]
         let provider = Arc::new(rustls::crypto::ring::default_provider());
         let config = ClientConfig::builder_with_provider(provider)
             .with_safe_default_protocol_versions()?

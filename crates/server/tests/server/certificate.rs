@@ -59,7 +59,6 @@ pub(crate) fn tls_stream(
     roots: &Arc<RootCertStore>,
     version: &'static SupportedProtocolVersion,
 ) -> TlsStream {
-    #[allow(deprecated, reason = "newer rustls warns that ring is not post-quantum")]
     let provider = Arc::new(rustls::crypto::ring::default_provider());
     let config = ClientConfig::builder_with_provider(provider)
         .with_protocol_versions(&[version])

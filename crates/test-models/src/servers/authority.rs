@@ -60,7 +60,6 @@ async fn serve(
     version: &'static SupportedProtocolVersion,
 ) -> SocketAddr {
     let key = PrivateKeyDer::from(PrivatePkcs8KeyDer::from(key.serialize_der()));
-    #[allow(deprecated, reason = "newer rustls warns that ring is not post-quantum")]
     let provider = Arc::new(rustls::crypto::ring::default_provider());
     let config = ServerConfig::builder_with_provider(provider)
         .with_protocol_versions(&[version])

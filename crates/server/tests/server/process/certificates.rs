@@ -80,7 +80,8 @@ fn a_new_tls_cluster_grants_locks_also_with_a_renewed_certificate() {
 
 /// Writes an authority like those of `certificates`, and returns the date of its end.
 fn write_old_authority(directory: &Path, days_left: u64) -> String {
-    let (key, mut fields) = (KeyPair::generate().expect("a key"), CertificateParams::default());
+    let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).expect("a key");
+    let mut fields = CertificateParams::default();
     let name = format!("Ticketing authority {:.16}", blake3::hash(key.public_key_raw()).to_hex());
     fields.distinguished_name.push(DnType::CommonName, name);
     fields.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));

@@ -51,6 +51,19 @@ fn locks_work_over_tls_1_2_and_1_3() {
     tls.rig.expect_empty();
 }
 
+/// P-384 costs the server much more, which matters when all clients reconnect at once.
+#[test]
+fn a_rustls_client_gets_the_x25519_key_exchange() {
+    let tls = TlsRig::start();
+    for version in VERSIONS {
+        let mut stream = tls.certificate.connect(tls.rig.address, version);
+        stream.conn.complete_io(&mut stream.sock).expect("a handshake");
+
+        let group = stream.conn.negotiated_key_exchange_group().expect("a key exchange");
+        assert_eq!(group.name(), rustls::NamedGroup::X25519, "see rustls in ARCHITECTURE.md");
+    }
+}
+
 #[test]
 fn replies_of_many_tls_records_arrive_complete() {
     let tls = TlsRig::start();

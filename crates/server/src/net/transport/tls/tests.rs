@@ -29,13 +29,11 @@ struct Greeted {
 fn config() -> Arc<ServerConfig> {
     let made = rcgen::generate_simple_self_signed(["localhost".to_owned()]).expect("a certificate");
     let key = PrivateKeyDer::Pkcs8(made.signing_key.serialize_der().into());
-    #[allow(deprecated, reason = "ring is the only provider in this build")]
     let builder = ServerConfig::builder().with_no_client_auth();
     Arc::new(builder.with_single_cert(vec![made.cert.der().clone()], key).expect("a valid key"))
 }
 
 fn client_hello() -> Vec<u8> {
-    #[allow(deprecated, reason = "ring is the only provider in this build")]
     let builder = ClientConfig::builder().with_root_certificates(RootCertStore::empty());
     let name = "localhost".try_into().expect("a valid name");
     let client = ClientConnection::new(Arc::new(builder.with_no_client_auth()), name);

@@ -65,7 +65,6 @@ impl Node {
     fn served(&self, trusted: &[&Authority]) -> CertificateDer<'static> {
         let mut roots = RootCertStore::empty();
         roots.add_parsable_certificates(trusted.iter().map(|ca| der(&ca.pem())));
-        #[allow(deprecated, reason = "ring is the only provider in this build")]
         let config = ClientConfig::builder().with_root_certificates(roots).with_no_client_auth();
         let host = HOST.try_into().expect("an address");
         let mut client = ClientConnection::new(config.into(), host).expect("a client");

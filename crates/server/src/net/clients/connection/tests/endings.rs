@@ -52,11 +52,9 @@ impl Pair {
         let made = rcgen::generate_simple_self_signed(["a".into()]).expect("a certificate");
         let mut roots = RootCertStore::empty();
         roots.add(made.cert.der().clone()).expect("valid");
-        #[allow(deprecated, reason = "ring is the only provider in this build")]
         let client = ClientConfig::builder_with_protocol_versions(&[version])
             .with_root_certificates(roots)
             .with_no_client_auth();
-        #[allow(deprecated, reason = "ring is the only provider in this build")]
         let mut server = ServerConfig::builder()
             .with_no_client_auth()
             .with_single_cert(vec![made.cert.into()], made.signing_key.into())
