@@ -53,7 +53,8 @@ pub enum TokenError {
     FileTooLarge { path: PathBuf },
     /// The token file cannot be read.
     #[error(
-        "token file {} cannot be read: {reason}; check the path and its permissions",
+        "token file {} cannot be read: {reason}; check the path and its permissions (a relative \
+         path starts from the working directory)",
         visible_path(path)
     )]
     FileUnreadable { path: PathBuf, reason: String },

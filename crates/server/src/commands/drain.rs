@@ -15,8 +15,9 @@ const POLL: Duration = Duration::from_millis(50);
 /// Minimum time between two printed progress reports.
 const REPORT_PAUSE: Duration = Duration::from_secs(2);
 
-const BEGUN: &str = "draining: no new locks will be granted. The drain continues if you interrupt \
-                     this command; to end it, run `ticketing-server drain --cancel`\n";
+const BEGUN: &str = "draining: this server, or its whole cluster, will grant no new locks. The \
+    drain continues if you interrupt this command; to end it, run `ticketing-server drain \
+    --cancel`\n";
 const DONE: &str = "drained: no lock is held. The drain ends if a single server restarts, or if \
                     most nodes of a cluster restart together, so disable their services when you \
                     stop them\n";

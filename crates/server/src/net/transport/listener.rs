@@ -27,8 +27,9 @@ impl ListenError {
         match self.error.kind() {
             io::ErrorKind::AddrInUse => {
                 "another process is using this address. If that is a Ticketing server for the same \
-                 locks, keep using it, or drain and stop it first: separate servers do not share \
-                 locks. Otherwise, use a different port"
+                 locks, keep using it, or drain and stop it first (don't drain to restart one \
+                 cluster node): separate servers do not share locks. Otherwise, use a different \
+                 port"
             }
             io::ErrorKind::AddrNotAvailable => {
                 "no network interface has this address; use one of this machine's addresses"

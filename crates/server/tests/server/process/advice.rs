@@ -58,7 +58,10 @@ fn a_second_or_restarted_server_says_that_it_lacks_the_earlier_locks() {
     let server = Server::start_logging(&[], log.reopen().expect("ours"));
 
     let second = fail(&[("TICKETING_LISTEN", &server.address().to_string())]);
-    assert_steps(&second.errors, &["drain and stop", "do not share locks", "different port"]);
+    assert_steps(
+        &second.errors,
+        &["drain and stop", "one cluster node", "do not share locks", "different port"],
+    );
 
     server.stop();
     let log = fs::read_to_string(log).expect("text");

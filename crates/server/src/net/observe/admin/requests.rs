@@ -212,9 +212,9 @@ async fn release(
         // The suggested command says `KEY` instead of the real key, because clients choose keys and
         // no quoting is safe in every shell.
         return Err(format!(
-            "the key {key} is not held with token {number}, so nothing was released; \
-             `ticketing-server locks KEY` shows who holds it now. Stop that holder before you \
-             release its lock, or it will keep working alongside the next one"
+            "the key {key} is not held with token {number}, so nothing was released; it may \
+             already be free. If `ticketing-server locks KEY` shows a holder, stop that holder \
+             before you release its lock, or it will keep working alongside the next one"
         ));
     };
     operator.log_release(key, number, &holder);
