@@ -1,4 +1,5 @@
-//! Lets a client and its peer take turns, so that a change in the machine's speed affects both.
+//! Lets a client and its peer take turns in all workloads, so that a change in the machine's speed
+//! affects the whole row.
 
 use super::Plan;
 use super::contender::{Contender, Turn, Workload};
@@ -8,10 +9,11 @@ use std::time::Duration;
 const ONE_CALLER: Workload = Workload { caller_count: 1, is_key_shared: false };
 const OWN_KEYS: Workload = Workload { caller_count: 16, is_key_shared: false };
 const SHARED_KEY: Workload = Workload { caller_count: 16, is_key_shared: true };
-/// Before each workload.
+/// For each workload.
 const WARM_UP_TURN_COUNT: u32 = 2;
-/// The JVM's optimising compiler needs seconds.
-const JAVA_WARM_UP_TURN_COUNT: u32 = 10;
+/// The JVM compiles for many seconds, especially with TLS. While it keeps one core busy, a lone
+/// caller can even look faster, because no thread has to wake an idle core.
+const JAVA_WARM_UP_TURN_COUNT: u32 = 50;
 
 /// A library's figures in one workload.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
@@ -34,20 +36,26 @@ pub(super) async fn compare(
 ) -> Check<Vec<Speeds>> {
     let time = plan.turn_time();
     let warm_up = if language == "java" { JAVA_WARM_UP_TURN_COUNT } else { WARM_UP_TURN_COUNT };
-    let mut speeds = vec![Speeds::default(); plain.len()];
     let columns = [(plain, ONE_CALLER), (tls, ONE_CALLER), (plain, OWN_KEYS), (plain, SHARED_KEY)];
-    for (column, (contenders, workload)) in columns.into_iter().enumerate() {
-        let mut turns = Vec::new();
+
+    let mut cells = Vec::new();
+    for (contenders, workload) in columns {
         for contender in contenders {
-            turns.push(vec![contender.warm_up(workload, time * warm_up, time).await?]);
+            let last = contender.warm_up(workload, time * warm_up, time).await?;
+            cells.push((contender, workload, vec![last]));
         }
-        for last in 0..plan.turns as usize {
-            for (contender, turns) in contenders.iter().zip(&mut turns) {
-                let count = turns[last].pairs_in(time).max(workload.caller_count);
-                turns.push(contender.turn(workload, count).await?);
-            }
+    }
+
+    for last in 0..plan.turns as usize {
+        for (contender, workload, turns) in &mut cells {
+            let count = turns[last].pairs_in(time).max(workload.caller_count);
+            turns.push(contender.turn(*workload, count).await?);
         }
-        for (speeds, turns) in speeds.iter_mut().zip(turns) {
+    }
+
+    let mut speeds = vec![Speeds::default(); plain.len()];
+    for (column, cells) in cells.chunks(plain.len()).enumerate() {
+        for (speeds, (_, _, turns)) in speeds.iter_mut().zip(cells) {
             speeds[column] = Speed::of(&turns[1..]);
         }
     }
