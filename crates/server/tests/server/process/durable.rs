@@ -389,6 +389,8 @@ fn while_the_disk_fails_new_requests_are_refused_and_admitted_ones_wait() {
     server.limit("--fsize=unlimited:");
     assert!(matches!(admitted.receive(), Reply::Granted { .. }));
     home.wait_for_log("is writable again");
+    // The server takes requests again at its next tick, which may come after that log line.
+    eventually("it serves", || ask(&server, &release(1, token, "free")) != not_active(1));
     pass_on(&server, "k", token);
 }
 
