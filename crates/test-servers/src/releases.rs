@@ -19,8 +19,8 @@ pub const STORES_AT_STOP: &str = "672a9c0";
 pub const DURABLE_LOG: &str = "8ddc834";
 /// From here on, a single server can be durable too. It is the last release that cannot drain.
 pub const DURABLE_SINGLE: &str = "c947ddb";
-/// The last release that changed what a node stores: its marker names the current log file.
-pub const LAST_DIRECTORY_CHANGE: &str = "9bc5544";
+/// The releases that changed what a node stores. 9bc5544 added the current log file to the marker.
+pub const NEW_FORMATS: &[&str] = &[STORES_AT_STOP, DURABLE_LOG, DURABLE_SINGLE, "9bc5544"];
 
 /// Returns all releases, the oldest first.
 pub fn all() -> impl Iterator<Item = &'static str> {

@@ -41,10 +41,3 @@ fn a_malformed_frame_ends_the_connection_after_earlier_replies() {
     holder.send(&acquire(6, 0, 30, "second"));
     assert_eq!(holder.receive(), Reply::TimedOut { request_id: id(6) });
 }
-
-#[test]
-fn a_node_that_could_start_a_cluster_without_its_locks_says_how_long_to_stop() {
-    let mut cluster = Cluster::new();
-    cluster.start(0, &[]);
-    cluster.wait_for_log(0, &["without a state directory", "all stopped for 282 s"]);
-}

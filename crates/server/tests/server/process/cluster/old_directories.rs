@@ -5,7 +5,7 @@ use crate::process::old_directories::Fixture;
 use crate::process::rig::NAMED_PROGRAM;
 use crate::support::PATIENCE;
 use ticketing_test_servers::releases::{
-    self, DURABLE_LOG, LAST_DIRECTORY_CHANGE, STORES_AT_STOP, STORES_NOTHING,
+    self, DURABLE_LOG, NEW_FORMATS, STORES_AT_STOP, STORES_NOTHING,
 };
 
 /// A cluster with the identity of a fixture and copies of its directories, on other addresses.
@@ -71,12 +71,10 @@ fn the_locks_of_a_killed_durable_cluster_go_on_and_survive_the_next_stop() {
 }
 
 /// Starting a cluster is slow, so only a published server opens the directories of every release.
-/// Other builds skip the releases between the last change of format and the newest.
+/// Other builds open one release for each format, and the newest.
 fn releases_to_open(first: &'static str) -> impl Iterator<Item = &'static str> {
     releases::since(first).filter(|commit| {
-        let is_repeat =
-            releases::since(LAST_DIRECTORY_CHANGE).skip(1).any(|later| later == *commit);
-        !is_repeat || *commit == releases::newest() || NAMED_PROGRAM.is_some()
+        NEW_FORMATS.contains(commit) || *commit == releases::newest() || NAMED_PROGRAM.is_some()
     })
 }
 

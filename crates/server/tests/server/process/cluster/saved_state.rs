@@ -52,3 +52,10 @@ fn nodes_with_swapped_directories_keep_the_locks_and_say_what_to_do() {
     cluster.start_all();
     cluster.expect_held("held", token);
 }
+
+#[test]
+fn a_node_that_could_start_a_cluster_without_its_locks_says_how_long_to_stop() {
+    let mut cluster = Cluster::new();
+    cluster.start(0, &[]);
+    cluster.wait_for_log(0, &["without a state directory", "all stopped for 282 s"]);
+}
