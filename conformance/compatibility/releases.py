@@ -80,6 +80,17 @@ def check_serialised(releases: Releases) -> Iterator[str]:
     return (f"{file} is missing" for file, _ in unstored_errors(releases))
 
 
+def check_older_serialised(releases: Releases) -> Iterator[str]:
+    """SERIALISED's commands fail with older clients, so compare with the newest release's files."""
+    newest = list(releases)[-1]
+    for pattern in SERIALISED:
+        files = [pattern.format(commit) for commit in releases]
+        stored = {file.read_text() for file in map(Path, files) if file.exists()}
+        for file in git("ls-tree", "--name-only", newest, *files).splitlines():
+            if git("show", f"{newest}:{file}") not in stored:
+                yield f"{file} is missing or changed; restore it from {newest}"
+
+
 def stored_cases(path: Path) -> set[str]:
     with tarfile.open(path) as archive:
         files = map(Path, archive.getnames())
@@ -108,7 +119,13 @@ def add(releases: Releases) -> None:
 
 
 def check(releases: Releases) -> None:
-    checks = [check_changelogs, check_examples, check_serialised, check_state]
+    checks = [
+        check_changelogs,
+        check_examples,
+        check_serialised,
+        check_older_serialised,
+        check_state,
+    ]
     if errors := [f"error: {error}\n" for each in checks for error in each(releases)]:
         sys.exit(f'{"".join(errors)}See "Add a release" in {HOME}/README.md.')
     print(f"releases: all {len(releases)} have their guards")

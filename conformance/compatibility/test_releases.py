@@ -28,12 +28,12 @@ def write_state(commit: str, cases: list[str]) -> None:
 def release(readme: str) -> str:
     """Makes a release with all its guards. A tree serves as its commit."""
     write(f"{RUST.home}/README.md", readme)
-    git("add", RUST.home)
+    git("add", ".")
     commit = git("write-tree")[:7]
     write_page(RUST, commit)
     write(RUST_TESTS, " ".join(map(str, Path(RUST.pages).iterdir())))
     for pattern in SERIALISED:
-        write(pattern.format(commit))
+        write(pattern.format(commit), commit)
     write_state(commit, ["single-stopped", "cluster-killed"])
     return commit
 
@@ -49,8 +49,8 @@ class ReleasesTest(unittest.TestCase):
         self.old = release("```rust\nold()\n```\n")
         self.new = release("```rust\nold()\n```\n<!-- run: a: b -->\n```sh\nnew()\n```\n")
         self.table = {self.old: "1.0.0", self.new: "1.0.1"}
-        errors = dict.fromkeys(SERIALISED, b"errors")
-        self.enterContext(patch.object(releases, "serialise", return_value=errors))
+        self.errors = dict.fromkeys(SERIALISED, b"errors")
+        self.enterContext(patch.object(releases, "serialise", return_value=self.errors))
         write(PROJECT, 'version = "1.0.2"\n')
         write("CHANGELOG.md", f"## 1.0.2, 2027-01-01\n## 1.0.1 ({self.new})\n## 1.0.0\n")
 
@@ -81,9 +81,17 @@ class ReleasesTest(unittest.TestCase):
             Path(pattern.format(self.new)).unlink()
             self.expect(f"{pattern.format(self.new)} is missing")
 
+    def test_changed_or_missing_errors_of_an_older_release(self) -> None:
+        for pattern in SERIALISED:
+            file = Path(pattern.format(self.old))
+            write(file, "other errors")
+            self.expect(f"{file} is missing or changed")
+            file.unlink()
+            self.expect(f"{file} is missing or changed")
+
     def test_unchanged_errors_are_stored_once(self) -> None:
         unchanged, changed = SERIALISED
-        write(unchanged.format(self.old), "errors")
+        self.errors[unchanged] = self.old.encode()
         for pattern in SERIALISED:
             Path(pattern.format(self.new)).unlink()
 
