@@ -21,7 +21,7 @@ impl Authority {
         params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
         params.distinguished_name.push(rcgen::DnType::CommonName, "Ticketing conformance CA");
         params.key_usages = vec![rcgen::KeyUsagePurpose::KeyCertSign];
-        let key = KeyPair::generate().map_err(tls_failure)?;
+        let key = new_key()?;
         let issuer = CertifiedIssuer::self_signed(params, key).map_err(tls_failure)?;
         let directory = TempDir::new()?;
         let authority = Self { issuer, directory };
@@ -49,7 +49,7 @@ impl Authority {
         params.distinguished_name.push(rcgen::DnType::CommonName, "Ticketing conformance");
         params.extended_key_usages = vec![rcgen::ExtendedKeyUsagePurpose::ServerAuth];
         params.use_authority_key_identifier_extension = true;
-        let key = KeyPair::generate().map_err(tls_failure)?;
+        let key = new_key()?;
         let certificate = params.signed_by(&key, &self.issuer).map_err(tls_failure)?;
         Ok((certificate, key))
     }
@@ -80,6 +80,11 @@ pub(crate) fn acceptor(
         Ok(config) => Ok(TlsAcceptor::from(Arc::new(config))),
         Err(error) => fail("a valid TLS configuration", error.to_string()),
     }
+}
+
+/// Uses the same curve as the certificates that the server creates, which isn't rcgen's default.
+fn new_key() -> Check<KeyPair> {
+    KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).map_err(tls_failure)
 }
 
 #[expect(clippy::needless_pass_by_value, reason = "`map_err` passes the error by value")]
