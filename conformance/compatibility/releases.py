@@ -86,9 +86,13 @@ def check_older_serialised(releases: Releases) -> Iterator[str]:
     for pattern in SERIALISED:
         files = [pattern.format(commit) for commit in releases]
         stored = {file.read_text() for file in map(Path, files) if file.exists()}
-        for file in git("ls-tree", "--name-only", newest, *files).splitlines():
-            if git("show", f"{newest}:{file}") not in stored:
+        released = git("ls-tree", "--name-only", newest, *files).splitlines()
+
+        for file in sorted(released, key=files.index):
+            errors = git("show", f"{newest}:{file}")
+            if errors not in stored:
                 yield f"{file} is missing or changed; restore it from {newest}"
+            stored.add(errors)
 
 
 def stored_cases(path: Path) -> set[str]:
