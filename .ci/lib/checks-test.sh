@@ -41,6 +41,10 @@ expect 0 'define writer "echo >pipe && touch ended"; define reader "cat pipe && 
 expect 1 'define early "sleep 0.5; touch built; false"; define late "test -e built"; define other true; choose early late
   { await other; await early; in_series late; } & in_series early; wait' '^1 passed, 1 failed$'
 
+# A check isn't charged for the processor time of another one that ends while it runs.
+expect 0 'define busy "cat pipe; (ulimit -t 2; while :; do :; done); true"; choose; in_series busy &
+  define idle "echo >pipe; while kill -0 $!; do sleep 0.1; done"; choose idle; in_series idle' ' [1-9]  passed  busy$' ' 0  passed  idle$' '^2 passed, 0 failed$'
+
 # A check in the background can be interrupted, and leaves no process: the reader of the pipe sees its end.
 expect 0 'define signal "! sh -c \"kill -INT \\\$\\\$\""; choose; side_by_side 2 signal' '^1 passed, 0 failed$'
 expect 0 'define leaves "exec 3>pipe; sleep 120 &"; define reader "cat pipe"; choose; side_by_side 2 leaves reader' '^2 passed, 0 failed$'
