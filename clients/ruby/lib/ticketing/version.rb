@@ -2,5 +2,5 @@
 
 module Ticketing
   # Version of this library.
-  VERSION = "0.1.10"
+  VERSION = "0.1.11"
 end
