@@ -3,10 +3,30 @@
 use super::rig::{Server, run};
 use crate::support::{Client, connect, eventually, handshake};
 use std::fs::{self, File};
+use std::process::Command;
 use ticketing_wire_codec::VERDICT_ACCEPTED;
 
 const TOKEN: &str = "s3cr3t-token-of-this-test";
 const FREE_PORT: [&str; 2] = ["--listen", "127.0.0.1:0"];
+
+#[test]
+fn xargs_can_read_the_output_of_cluster_new() {
+    let home = tempfile::tempdir().expect("a directory");
+    let out = home.path().join("out").display().to_string();
+    for flags in [&[][..], &["--tls", "--operator-token", "--out", &out]] {
+        let new = run(&[&["cluster", "new", "--slots", "a,b,c"], flags].concat(), &[]).output;
+        let file = home.path().join("cluster.env");
+        fs::write(&file, &new).expect("written");
+
+        let words = Command::new("xargs").stdin(File::open(file).expect("ours")).output();
+        let words = words.expect("xargs runs");
+        assert!(words.status.success(), "{words:?}");
+        let words = String::from_utf8(words.stdout).expect("text");
+        for setting in new.lines().filter(|line| !line.starts_with('#')) {
+            assert!(words.split_whitespace().any(|word| word == setting), "{setting}: {words}");
+        }
+    }
+}
 
 #[test]
 fn a_server_accepts_both_forms_of_a_token_but_no_comment_and_warns() {
