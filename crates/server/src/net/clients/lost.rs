@@ -5,6 +5,9 @@
 //! protocol has no heartbeat, but a long hold's renewals act as one. So while new connections are
 //! being refused, an overdue renewal makes the server close connections that may be the holder's
 //! and have been silent since the renewal was due.
+//!
+//! A holder that has died stays overdue for the rest of its lease, and idle connections from its
+//! host look just like lost ones. So each refusal justifies closing only one client's connections.
 
 use crate::limits::ADMIN_STEP_COUNT_PER_TURN;
 use crate::net::shared::Shared;
@@ -26,9 +29,9 @@ const RENEWALS_PER_LEASE: u32 = 3;
 const LATENESS_MAX: Duration = Duration::from_secs(1);
 /// How long a healthy cluster is assumed to take at most from receiving a renewal to applying it.
 const COMMIT_TIME_MAX: Duration = Duration::from_millis(200);
-/// How many connections a search may close per overdue hold, which is as many as one client opens
-/// to a single server.
-const CONNECTIONS_PER_HOLD_MAX: usize = 2;
+/// How many connections one client opens to a single server. A search closes at most this many per
+/// overdue hold, and at most this many per refusal.
+const CONNECTIONS_PER_CLIENT_MAX: usize = 2;
 /// How long to keep searching for lost connections after refusing a client. This exceeds the
 /// client's longest reconnect back-off, which is 3.2 s before jitter.
 const SEARCH_TIME: Duration = Duration::from_secs(4);
@@ -38,15 +41,22 @@ const SEARCH_PAUSE_MIN: Duration = Duration::from_millis(250);
 /// load when there are very many locks.
 const PAUSE_PER_SEARCH_TIME: u32 = 4;
 
-/// The application whose limit is reached, or `None` for the limit of the server.
-type Limit = Option<Arc<Rights>>;
-
 /// Tracks which connection limits were hit recently, and closes lost connections to make room.
-#[derive(Default)]
 pub(crate) struct LostConnections {
-    /// Each limit that was hit and the time of its last refusal, keyed by application name.
-    refusals: Mutex<BTreeMap<Option<String>, (Limit, Instant)>>,
+    /// The server's limit on connections.
+    connection_count_max: u32,
+    /// The refusals that no room has been made for, by application name.
+    refusals: Mutex<BTreeMap<Option<String>, Refusals>>,
     refused: Notify,
+}
+
+/// The recent refusals at one limit.
+#[derive(Clone)]
+struct Refusals {
+    /// The application whose limit is reached, or `None` for the limit of the server.
+    application: Option<Arc<Rights>>,
+    count: usize,
+    last_at: Instant,
 }
 
 /// A snapshot of a long hold and the timing of its renewals.
@@ -73,9 +83,15 @@ struct Overdue {
 }
 
 impl LostConnections {
-    pub(crate) fn record_refusal(&self, limit: Limit, now: Instant) {
-        let name = limit.as_ref().map(|rights| rights.name().to_owned());
-        self.refusals().insert(name, (limit, now));
+    pub(crate) fn new(connection_count_max: u32) -> Self {
+        Self { connection_count_max, refusals: Mutex::default(), refused: Notify::new() }
+    }
+
+    pub(crate) fn record_refusal(&self, application: Option<Arc<Rights>>, now: Instant) {
+        let name = application.as_ref().map(|rights| rights.name().to_owned());
+        let mut all = self.refusals();
+        let count = all.get(&name).map_or(0, |earlier| earlier.count).saturating_add(1);
+        all.insert(name, Refusals { application, count, last_at: now });
         self.refused.notify_one();
     }
 
@@ -83,24 +99,62 @@ impl LostConnections {
     pub(crate) async fn search(&self, shared: &Shared) {
         loop {
             let begun = shared.now();
-            let limits = self.reached(begun);
-            if limits.is_empty() {
+            let recent = self.recent(begun);
+            if recent.is_empty() {
                 self.refused.notified().await;
                 continue;
             }
+
             let holds = long_holds(shared).await;
-            limits.iter().for_each(|limit| make_room(shared, limit.as_deref(), &holds));
+            for (name, refusals) in recent {
+                if self.make_room(shared, &refusals, &holds) {
+                    self.refusals().remove(&name);
+                }
+            }
             sleep(SEARCH_PAUSE_MIN.max(PAUSE_PER_SEARCH_TIME * begun.until(shared.now()))).await;
         }
     }
 
-    fn reached(&self, now: Instant) -> Vec<Limit> {
-        let mut refusals = self.refusals();
-        refusals.retain(|_, (_, at)| at.until(now) < SEARCH_TIME);
-        refusals.values().map(|(limit, _)| limit.clone()).collect()
+    /// Closes lost connections if the limit is still reached. Returns `true` if it has found or made
+    /// room.
+    fn make_room(&self, shared: &Shared, refusals: &Refusals, holds: &[Hold]) -> bool {
+        let application = refusals.application.as_deref();
+        let is_own = |hold: &&Hold| application.is_none_or(|rights| rights.allows(&hold.key));
+        let holds: Vec<_> = holds.iter().filter(is_own).collect();
+        if !holds.iter().any(|hold| hold.is_overdue) {
+            return false;
+        }
+
+        let name = application.map(Rights::name);
+        let connections = shared.heard(name);
+        let limit = application.and_then(Rights::connection_count_max);
+        if connections.len() < limit.unwrap_or(self.connection_count_max) as usize {
+            return true;
+        }
+
+        let mut lost = choose(&holds, &connections);
+        lost.truncate(refusals.count.saturating_mul(CONNECTIONS_PER_CLIENT_MAX));
+        lost.retain(|heard| shared.end_silent(heard));
+
+        let whose = name.map(|name| format!("application {name}: ")).unwrap_or_default();
+        let reason = format_args!(
+            "{whose}the client is silent and overdue to renew a long hold, so it was dropped to \
+             make room for new connections; look for a NAT, firewall or proxy that drops idle \
+             connections"
+        );
+        for heard in &lost {
+            shared.outcomes.refuse(Outcome::EndedSilent, heard.address, &reason);
+        }
+        !lost.is_empty()
     }
 
-    fn refusals(&self) -> MutexGuard<'_, BTreeMap<Option<String>, (Limit, Instant)>> {
+    fn recent(&self, now: Instant) -> BTreeMap<Option<String>, Refusals> {
+        let mut all = self.refusals();
+        all.retain(|_, refusals| refusals.last_at.until(now) < SEARCH_TIME);
+        all.clone()
+    }
+
+    fn refusals(&self) -> MutexGuard<'_, BTreeMap<Option<String>, Refusals>> {
         self.refusals.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
@@ -140,26 +194,6 @@ async fn long_holds(shared: &Shared) -> Vec<Hold> {
     by_token.into_values().collect()
 }
 
-fn make_room(shared: &Shared, application: Option<&Rights>, holds: &[Hold]) {
-    let is_own = |hold: &&Hold| application.is_none_or(|rights| rights.allows(&hold.key));
-    let holds: Vec<_> = holds.iter().filter(is_own).collect();
-    if !holds.iter().any(|hold| hold.is_overdue) {
-        return;
-    }
-
-    let name = application.map(Rights::name);
-    let whose = name.map(|name| format!("application {name}: ")).unwrap_or_default();
-    let reason = format_args!(
-        "{whose}the client is silent and overdue to renew a long hold, so it was dropped to make \
-         room for new connections; look for a NAT, firewall or proxy that drops idle connections"
-    );
-    for lost in choose(&holds, &shared.heard(name)) {
-        if shared.end_silent(&lost) {
-            shared.outcomes.refuse(Outcome::EndedSilent, lost.address, &reason);
-        }
-    }
-}
-
 /// Picks the connections to close: first those that acquired an overdue hold or appear to have
 /// renewed it last, then those that have been silent longest. A connection that has waiters or
 /// appears to renew a hold on time is spared, unless it acquired an overdue hold.
@@ -172,7 +206,7 @@ fn choose(holds: &[&Hold], connections: &[Heard]) -> Vec<Heard> {
             overdue.owners.insert(hold.owner);
             overdue.renewed_at.insert(hold.renewed_at);
             overdue.last_due_at = overdue.last_due_at.max(Some(hold.due_at));
-            overdue.allowance += CONNECTIONS_PER_HOLD_MAX;
+            overdue.allowance += CONNECTIONS_PER_CLIENT_MAX;
         } else {
             punctual.insert(hold.owner, hold.renewed_at);
         }

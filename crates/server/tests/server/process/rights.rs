@@ -162,6 +162,52 @@ fn forgotten_connections_make_room_at_the_limit_of_the_server() {
     a_hold_outlasts_forgotten_connections(BANK, &["--max-connections", "2"]);
 }
 
+/// A server at its limit of 8 connections, on which all renewals of two long holds are overdue.
+/// Returns the connections, which are healthy but idle.
+fn full_server_with_dead_holders() -> (Rig, Vec<Client>) {
+    let rig = Rig::new(None, &["--long-holds", "true", "--max-connections", "8"]);
+    let mut dead = rig.client(BANK);
+    for key in ["bank/a", "bank/b"] {
+        let held = dead.take(1, key, 15);
+        dead.send(&renewal(2, held, key));
+        assert_eq!(dead.receive(), Reply::ReleasedSet { request_id: id(2) });
+    }
+    dead.reset();
+    rig.wait_for_status("sessions 0\n");
+
+    let idle = (0..8).map(|_| rig.client(BANK)).collect();
+    (rig, idle)
+}
+
+/// A third of the holders' lease, and the second after which a renewal is overdue.
+const UNTIL_OVERDUE: Duration = Duration::from_secs(6);
+
+#[test]
+fn one_refusal_closes_only_as_many_connections_as_one_client_has() {
+    let (rig, _idle) = full_server_with_dead_holders();
+    sleep(UNTIL_OVERDUE);
+    assert_eq!(rig.verdict(Some(BANK)), None);
+    rig.wait_for_status("sessions 6\n");
+
+    // Reach the limit again, and give further searches time to run.
+    let _new = [BANK; 2].map(|token| rig.client(token));
+    sleep(Duration::from_secs(1));
+    let status = rig.admin(&["status"]);
+    assert!(status.contains("ended_silent_at_limit 2\n"), "{status}");
+}
+
+#[test]
+fn no_connection_is_closed_once_there_is_room() {
+    let (rig, mut idle) = full_server_with_dead_holders();
+    sleep(UNTIL_OVERDUE / 2);
+    assert_eq!(rig.verdict(Some(BANK)), None);
+    idle.pop().expect("a connection").reset();
+
+    sleep(UNTIL_OVERDUE / 2 + Duration::from_secs(1));
+    let status = rig.admin(&["status"]);
+    assert!(!status.contains("ended_silent_at_limit"), "{status}");
+}
+
 #[test]
 fn open_connections_follow_the_file_and_keep_the_rights_of_a_removed_token() {
     let rig = Rig::new(None, &[]);
