@@ -59,3 +59,15 @@ fn a_node_that_could_start_a_cluster_without_its_locks_says_how_long_to_stop() {
     cluster.start(0, &[]);
     cluster.wait_for_log(0, &["without a state directory", "all stopped for 282 s"]);
 }
+
+#[test]
+fn a_node_ignores_the_setting_for_a_single_server_without_a_record() {
+    let mut cluster = Cluster::new();
+    let directory = cluster.directory(0).display().to_string();
+    let setting = "TICKETING_ON_MISSING_STATE";
+    cluster.start(0, &[(setting, "refuse"), ("TICKETING_STATE_DIR", &directory)]);
+    cluster.start(1, &[(setting, "refuse")]);
+    cluster.start(2, &[(setting, "wait")]);
+    (0..3).for_each(|slot| drop(cluster.ready(slot)));
+    cluster.leader().1.take(1, "k", 1);
+}
