@@ -25,6 +25,7 @@ class Kubelet:
         self._api, self._namespace = api, namespace
         self._path = f"/api/v1/namespaces/{namespace}"
         self._stopping = set()
+        self._tending = threading.Lock()
         self._end = threading.Event()
         self._thread = ThreadPoolExecutor(1).submit(self._run)
 
@@ -34,6 +35,10 @@ class Kubelet:
         for pod in self.pods.values():
             pod.process.kill()
             pod.process.wait()
+
+    def paused(self):
+        """While this context lasts, no process is started."""
+        return self._tending
 
     def objects(self, kind):
         return self._api.objects(f"{self._path}/{kind}")
@@ -52,7 +57,8 @@ class Kubelet:
             try:
                 secrets = self.objects("secrets?labelSelector=owner!=helm")
                 for name, manifest in self.objects("pods").items():
-                    self._tend(name, manifest, secrets)
+                    with self._tending:
+                        self._tend(name, manifest, secrets)
                 self._publish_names()
             except OSError as error:
                 print(f"kubelet: {error}; trying again")
@@ -72,7 +78,7 @@ class Kubelet:
             binding = {"metadata": {"name": name}, "target": {"name": MACHINE}}
             self._api.request("POST", f"{path}/binding", binding)
         if name not in self.pods:
-            self.pods[name] = Pod(manifest, files, claims)
+            self.pods[name] = Pod(manifest, files, claims, lambda: self.objects("configmaps"))
         pod = self.pods[name]
         if not self.is_caching_secrets:
             pod.project(files)

@@ -26,14 +26,17 @@ def secret_files(spec, secrets):
         items = source.get("items") or [{"key": key, "path": key} for key in data]
         return {item["path"]: base64.b64decode(data[item["key"]]) for item in items}
 
+    def sources(volume: dict) -> list[dict]:
+        if "secret" in volume:
+            return [{"name": volume["secret"]["secretName"]}]
+        return [source["secret"] for source in volume["projected"]["sources"]]
+
     return {
         volume["name"]: {
-            path: content
-            for source in volume["projected"]["sources"]
-            for path, content in files(source["secret"]).items()
+            path: content for source in sources(volume) for path, content in files(source).items()
         }
         for volume in spec["volumes"]
-        if "projected" in volume
+        if "projected" in volume or "secret" in volume
     }
 
 
@@ -52,8 +55,9 @@ def claim_ids(spec, claims):
 
 
 class Pod:
-    def __init__(self, manifest, files, claims):
+    def __init__(self, manifest, files, claims, config_maps):
         self.claims = claims
+        self._config_maps = config_maps
         self.metadata, self._spec = manifest["metadata"], manifest["spec"]
         (self._container,) = self._spec["containers"]
         self._security = self._spec["securityContext"]
@@ -72,11 +76,14 @@ class Pod:
         for mount in self._container["volumeMounts"]:
             source = self._volume(mount["name"]) / mount.get("subPath", "")
             self._bind(source, mount["mountPath"], "ro" if mount.get("readOnly") else "rw")
-        self._write_entrance()
         self.start()
 
+    def path(self, inside):
+        """Where a path of the container is outside it."""
+        return self._image / inside.lstrip("/")
+
     def _bind(self, source, path, access="ro"):
-        target = self._image / path.lstrip("/")
+        target = self.path(path)
         target.parent.mkdir(parents=True, exist_ok=True)
         if source.is_dir():
             target.mkdir()
@@ -103,9 +110,10 @@ class Pod:
             volume = self._volume(name)
             version = Path(tempfile.mkdtemp(prefix="..", dir=volume))
             version.chmod(0o2755)
+            source = self._volumes[name].get("projected") or self._volumes[name]["secret"]
             for path, content in contents.items():
                 (version / path).write_bytes(content)
-                (version / path).chmod(self._volumes[name]["projected"]["defaultMode"])
+                (version / path).chmod(source["defaultMode"])
                 if not (volume / path).is_symlink():
                     (volume / path).symlink_to(f"..data/{path}")
             (volume / "..next").symlink_to(version.name)
@@ -114,6 +122,8 @@ class Pod:
     def _value(self, variable):
         if "value" in variable:
             return variable["value"]
+        if reference := variable["valueFrom"].get("configMapKeyRef"):
+            return self._config_maps()[reference["name"]]["data"][reference["key"]]
         field = variable["valueFrom"]["fieldRef"]["fieldPath"]
         return self.metadata["labels"][re.fullmatch(r"metadata\.labels\['(.*)'\]", field)[1]]
 
@@ -126,9 +136,13 @@ class Pod:
         user = "--userspec={runAsUser}:{runAsGroup} --groups={fsGroup}".format(**self._security)
         enter = f"nsenter --net=/run/netns/{self.address} chroot {user} {self._image}"
         ENTRANCES.mkdir(exist_ok=True)
-        self._entrance.write_text(f'exec env --ignore-environment {variables} {enter} "$@"')
+        # Another thread may be reading the old script.
+        script = self._directory / "entrance"
+        script.write_text(f'exec env --ignore-environment {variables} {enter} "$@"')
+        script.replace(self._entrance)
 
     def start(self):
+        self._write_entrance()
         self.process = subprocess.Popen(["sh", self._entrance, "/ticketing-server"])
 
     def execute(self, *arguments):
@@ -146,5 +160,10 @@ class Pod:
             return None
 
     def passes(self, name):
-        probe = self._container[name]
+        probe = self._container.get(name)
+        if probe is None:
+            return True
+        if "exec" in probe:
+            command = ["sh", self._entrance, *probe["exec"]["command"]]
+            return subprocess.run(command, capture_output=True).returncode == 0
         return self.get(probe["httpGet"], probe["timeoutSeconds"]) is not None
