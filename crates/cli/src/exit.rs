@@ -62,10 +62,6 @@ Exit codes:
   127    the command was not found
 Messages from ticketing itself go to standard error and begin with \"ticketing:\".";
 
-/// Follows advice that needs a restart of the server.
-const RESTART_PRECAUTION: &str = "If a single server has no state directory, let \
-    `ticketing-server drain` finish before you restart it, or a key can have two holders";
-
 /// An error that ends the program.
 #[derive(Debug)]
 pub(crate) struct Failure {
@@ -123,7 +119,9 @@ impl From<Error> for Failure {
             Error::Indeterminate => INDETERMINATE,
             Error::Unauthorized => UNAUTHORIZED,
             Error::HoldRefused => {
-                return Self::new(HOLD_REFUSED, format_args!("{error}. {RESTART_PRECAUTION}"));
+                let text =
+                    error.to_string().replace("drain it", "let `ticketing-server drain` finish");
+                return Self::new(HOLD_REFUSED, text);
             }
             _ => INTERNAL,
         };

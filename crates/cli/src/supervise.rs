@@ -14,6 +14,12 @@ use std::time::Duration;
 use ticketing_client::TicketSet;
 use tokio::time::{Instant, sleep};
 
+/// Other systems have no `setsid` command.
+const DAEMON_ADVICE: &str = if cfg!(target_os = "linux") {
+    ". To leave a service running without the lock, start it with setsid instead of nohup"
+} else {
+    ""
+};
 /// How long to wait for processes to disappear after SIGKILL.
 const KILLED_WINDOW: Duration = Duration::from_secs(1);
 /// How often to poll for the exit of processes that aren't our children, and so raise no SIGCHLD.
@@ -146,10 +152,10 @@ impl<'a> Supervisor<'a> {
                 self.terminate(Termination::Stop).await;
                 return code;
             } else if is_due {
-                self.messages.say(
+                self.messages.say(format_args!(
                     "the command left processes behind: terminating them; make the command wait \
-                     for them, or add --wait-all",
-                );
+                     for them, or add --wait-all{DAEMON_ADVICE}"
+                ));
                 self.terminate(Termination::Stop).await;
                 return code;
             } else if self.terms.until_term(self.ticket).is_zero() {

@@ -398,6 +398,7 @@ async fn processes_left_behind_are_ended_before_the_release() {
     let output = tokio::time::timeout(PATIENCE, output).await.expect("no process keeps it open");
     assert_eq!(code(&output), 0, "{output:?}");
     assert!(stderr(&output).contains("left processes behind"), "{output:?}");
+    assert_eq!(stderr(&output).contains("with setsid"), cfg!(target_os = "linux"), "{output:?}");
     assert!(!stderr(&output).contains("cannot be killed"), "{output:?}");
     assert!(is_gone(stdout(&output)));
     assert_eq!(server.opcodes(), "AR");

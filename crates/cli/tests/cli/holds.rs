@@ -52,6 +52,7 @@ async fn a_refused_hold_runs_nothing_and_frees_the_key() {
     let output = run(&server, "1h", "echo ran").await;
     assert_eq!((code(&output), stdout(&output)), (78, ""), "{output:?}");
     assert!(stderr(&output).contains("TICKETING_LONG_HOLDS=true"), "{output:?}");
+    assert!(stderr(&output).contains("let `ticketing-server drain` finish before"), "{output:?}");
     assert!(stderr(&output).contains("ticketing-server drain"), "{output:?}");
     assert_eq!(server.opcodes(), "AGR");
 }
