@@ -1,15 +1,19 @@
 """A signal handler can act between any two steps of a blocking call.
 
 Celery's soft time limit and Ctrl-C raise an exception there. The tests do so at each line in turn.
+Dramatiq's time limit and Temporal's cancellation raise theirs from another thread.
 """
 
 from __future__ import annotations
 
 import contextlib
+import ctypes
 import dataclasses
 import itertools
 import sys
+import threading
 from collections.abc import Callable, Iterator
+from concurrent.futures import ThreadPoolExecutor
 from types import FrameType
 from typing import Any
 
@@ -20,6 +24,7 @@ from lock_server import serve_locks, works
 from scripted import QUICK, QuickBroker
 from support import PATIENCE
 from ticketing import Broker, Cancellation
+from ticketing.locks import Lock
 
 
 class HandlerError(BaseException):
@@ -134,3 +139,30 @@ def test_a_caller_that_is_held_up_while_the_broker_is_used_costs_no_connection(
                 break
             assert server.connection_count <= 2
     assert number > 50
+
+
+@pytest.mark.parametrize(
+    "wait",
+    [
+        lambda broker: broker.acquire("k", wait=255, lease=30),
+        lambda broker: broker.acquire("k", wait_max=3600, lease=30),
+        lambda broker: Lock(broker, "k", timeout=30).acquire(),
+    ],
+    ids=["wait", "long-wait", "redis-lock"],
+)
+def test_an_exception_from_another_thread_ends_a_wait_and_withdraws_its_request(
+    wait: Callable[[Broker], object],
+) -> None:
+    with (
+        serve_locks() as server,
+        PatientBroker(server.address) as broker,
+        ThreadPoolExecutor(1) as pool,
+        broker.acquire("k", wait=5, lease=250),
+    ):
+        thread = ctypes.c_ulong(pool.submit(threading.get_ident).result())
+        call = pool.submit(wait, broker)
+        server.expect("k", 2)
+
+        ctypes.pythonapi.PyThreadState_SetAsyncExc(thread, ctypes.py_object(HandlerError))
+        assert isinstance(call.exception(PATIENCE), HandlerError)
+        server.expect("k", 1)

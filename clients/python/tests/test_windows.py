@@ -13,8 +13,8 @@ from ticketing._api.waiter import Waiter
 
 
 @pytest.fixture(autouse=True)
-def in_steps(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(waiter, "_WAITS_IN_STEPS", True, raising=False)
+def in_short_steps(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(waiter, "_STEP_SECONDS", 0.1)
 
 
 def test_a_signal_that_wakes_no_thread_ends_a_call() -> None:
