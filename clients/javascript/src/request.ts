@@ -53,9 +53,10 @@ export class Request {
     readonly encode: (request: Request) => Buffer,
     readonly listener: (outcome: Outcome) => void,
     /**
-     * The request's real purpose, if it uses a release opcode for something other than a release.
+     * The request's purpose, if it uses a release opcode for something other than a release that
+     * the program asked for.
      */
-    readonly role?: RenewalRole | "hint" | "probe" | "withdrawal",
+    readonly role?: RenewalRole | "background-release" | "hint" | "probe" | "withdrawal",
     /** The call's queue position. Only set for an acquire whose wait is above 0. */
     readonly position?: QueuePosition,
   ) {}
@@ -122,11 +123,13 @@ export function releaseRequest(
   keys: readonly Buffer[],
   token: bigint,
   listener: (outcome: Outcome) => void,
+  role?: "background-release",
 ): Request {
   return new Request(
     keys.length === 1 ? Kind.Release : Kind.ReleaseSet,
     ({ id }) => encodeRelease(id, token, keys),
     listener,
+    role,
   );
 }
 

@@ -39,3 +39,12 @@ test("isRetryable is false for what the work throws", () => {
   const foreign = Object.assign(new Error("another library's"), { code: "Timeout" });
   for (const thrown of [foreign, "Timeout", undefined, null]) assert.equal(client.isRetryable(thrown), false);
 });
+
+test("HoldRefusedError says to drain a server before restarting it", () => {
+  assert.equal(
+    new client.HoldRefusedError().message,
+    "the server does not allow long holds; start it, or every node of a cluster, with --long-holds or " +
+      "TICKETING_LONG_HOLDS=true. If a single server has no state directory, drain it before you restart it, " +
+      "or a key can have two holders",
+  );
+});
