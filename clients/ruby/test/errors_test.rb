@@ -6,6 +6,13 @@ require "world"
 class ErrorsTest < Minitest::Test
   CASES = JSON.parse(File.read(File.join(Server::VECTORS, "inputs/errors.json")))
 
+  def test_hold_refused_says_to_drain_a_server_before_restarting_it
+    assert_equal "the server does not allow long holds; start it, or every node of a cluster, with " \
+                 "--long-holds or TICKETING_LONG_HOLDS=true. If a single server has no state directory, " \
+                 "drain it before you restart it, or a key can have two holders",
+                 Ticketing::HoldRefusedError.new.message
+  end
+
   def test_every_error_says_whether_it_is_retryable
     kinds = Ticketing.constants.map { |name| Ticketing.const_get(name) }.grep(Class)
     answers = kinds.select { |kind| kind < Ticketing::Error }.to_h do |kind|

@@ -2,9 +2,12 @@
 
 require "rbconfig"
 require "scripted"
+require "ticketing/testing"
 
-# Tests the warning about an outage in programs that can't write to standard error.
+# Tests the broker's warnings in programs that can't write to standard error.
 class FullStderrTest < Minitest::Test
+  include Ticketing::TestHelper
+
   LIBRARY = File.expand_path("../lib", __dir__)
   # Warns at the first refusal, and prints the token once the warning is either written or waiting.
   PROGRAM = <<~RUBY
@@ -19,6 +22,24 @@ class FullStderrTest < Minitest::Test
     puts ticket.token
     $stdin.gets
   RUBY
+
+  # Runs `cause`, waits until its warning is either written or waiting, and then takes another lock.
+  CALLBACK_PROGRAM = <<~RUBY
+    $stdout.sync = true
+    def callbacks = Thread.list.find { |thread| thread.name == "ticketing callbacks" }
+    def lock(broker, lease = 200, &work) = broker.acquire("k", wait: 60, lease: lease, &work)
+
+    broker = Ticketing.from_url(ARGV[0])
+    %<cause>s
+    sleep(0.01) until callbacks&.stop?
+    puts lock(broker).token
+    $stdin.gets
+  RUBY
+  FAIL = "(ticket = lock(broker, 1)).on_lease_end { raise '!' * %d }"
+  COLLECT = "Thread.new { lock(broker) && nil }.join; (GC.start; sleep(0.05)) until callbacks"
+  HANDLER = "def Warning.warn(*, **) = super"
+  # More than a pipe holds.
+  LONG_MESSAGE_BYTES = 2_000_000
 
   def setup
     @script = Script.new
@@ -43,8 +64,40 @@ class FullStderrTest < Minitest::Test
 
   def line_from(pipe) = Timeout.timeout(Server::TIMEOUT) { pipe.gets }
 
-  def test_a_full_pipe_delays_only_the_warning
+  def fill_pipe
     nil until @writer.write_nonblock("." * 4096, exception: false) == :wait_writable
+  end
+
+  def assert_only_the_warning_waits(cause, warning)
+    code = format(CALLBACK_PROGRAM, cause: cause)
+    command = [RbConfig.ruby, "-I", LIBRARY, "-r", "ticketing", "-e", code, ticketing_server.url]
+    @program = IO.popen(command, "r+", err: @writer)
+
+    assert_match(/\A\d+\n/, line_from(@program))
+    assert_includes line_from(@reader), warning
+  end
+
+  def test_a_full_pipe_delays_only_the_warning_about_a_callback
+    fill_pipe
+    assert_only_the_warning_waits(format(FAIL, 1), "ticketing: a callback failed")
+  end
+
+  def test_a_full_pipe_delays_only_the_warning_about_a_collected_ticket
+    fill_pipe
+    assert_only_the_warning_waits(COLLECT, "was garbage-collected")
+  end
+
+  def test_a_full_pipe_delays_only_a_warning_that_goes_through_a_handler
+    fill_pipe
+    assert_only_the_warning_waits("#{HANDLER}; #{COLLECT}", "was garbage-collected")
+  end
+
+  def test_a_warning_that_fills_the_pipe_stops_no_other_thread
+    assert_only_the_warning_waits(format(FAIL, LONG_MESSAGE_BYTES), "ticketing: a callback failed")
+  end
+
+  def test_a_full_pipe_delays_only_the_warning
+    fill_pipe
     grant_after_an_outage
     assert_equal "7\n", line_from(@program)
     assert_includes line_from(@reader), "ticketing: still waiting"
