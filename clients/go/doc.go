@@ -22,7 +22,7 @@
 //
 // Use errors.Is to compare an error with the Err variables. The usual one is [ErrTimeout], which means that the
 // lock wasn't granted in time. Don't start the work after any error from an acquire, including
-// [ErrIndeterminate]. [IsRetryable] tells you whether another acquire is safe and may succeed.
+// [ErrIndeterminate]. [IsRetryable] tells you whether repeating that acquire is safe and may succeed.
 //
 // # Time
 //

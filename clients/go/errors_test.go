@@ -56,3 +56,9 @@ func TestErrorsNameTheRemedyAsGoSpellsIt(t *testing.T) {
 		}
 	}
 }
+
+func TestARefusedHoldWarnsAgainstARestartThatForgetsLocks(t *testing.T) {
+	if !strings.Contains(ErrHoldRefused.Error(), "no state directory, drain it before you restart it") {
+		t.Errorf("%v lacks the precaution", ErrHoldRefused)
+	}
+}

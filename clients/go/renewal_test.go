@@ -74,6 +74,7 @@ func TestCloseTellsTheWorkOfALongHoldWhenItsLeaseEnds(t *testing.T) {
 	end := ticket.ValidBefore()
 	await(t, work.Done())
 	expect(t, context.Cause(work), ErrLeaseEnded)
+	expect(t, work.Err(), context.Canceled)
 	if !ticket.ValidBefore().Equal(end) || ticket.Remaining() > 0 {
 		t.Errorf("the end has moved from %v to %v", end, ticket.ValidBefore())
 	}

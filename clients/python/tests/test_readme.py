@@ -107,3 +107,17 @@ def test_parallel_work_keeps_its_lock_when_one_task_fails(
         asyncio.run(example["main"]())
     assert shipped_under_lock == ["lamp"]
     assert ticketing_broker.acquire("order-1234", wait=0, lease=30).release()
+
+
+def test_the_retry_loop_does_not_repeat_work_that_meets_a_second_busy_lock(
+    ticketing_broker: ticketing.Broker,
+) -> None:
+    def work(text: str) -> None:
+        steps.append(text)
+        ticketing_broker.acquire("receipts", wait=0, lease=30)
+
+    steps: list[str] = []
+    with ticketing_broker.acquire("receipts", wait=5, lease=30):
+        with pytest.raises(ticketing.TimeoutError, match="receipts"):
+            exec(EXAMPLES["retry.py"], {"print": work})
+    assert len(steps) == 1

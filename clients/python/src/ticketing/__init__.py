@@ -8,7 +8,8 @@ With asyncio, use AsyncBroker instead. All times are in seconds.
 
 acquire() raises TimeoutError if the lock isn't granted in time. If the lease ends during the
 work, the inner block raises LeaseEndedError when it ends. Both derive from TicketingError, whose
-retryable attribute says whether you can try again. Don't start the work after a failed acquire.
+retryable attribute says whether you can repeat the acquire that failed. Don't start the work after
+a failed acquire, and keep the work outside your retry loop.
 """
 
 from ._adapting import key_for_name
