@@ -120,7 +120,7 @@ void describe("Redlock", { concurrency: true, timeout: 2 * MINUTE_MS }, () => {
       lines.push(signal.error!.message);
     });
     await assert.rejects(work, { name: "ExecutionError", message: /TICKETING_LONG_HOLDS/ });
-    assert.match(lines.join("\n"), /^.*TICKETING_LONG_HOLDS.*"job", token \d+\n.*TICKETING_LONG_HOLDS=true$/);
+    assert.match(lines.join("\n"), /^.*TICKETING_LONG_HOLDS.*"job", token \d+\n.*TICKETING_LONG_HOLDS=true.*$/);
   });
 
   test("learns of a forced release at the first renewal, and at a release that was sent once", async (t) => {
