@@ -13,7 +13,9 @@ import asyncpg
 import busy_key_cancellation
 import sale
 from busy_key_shop import Shop, open_shop
+from fastapi import HTTPException
 from servers import PATIENCE_SECONDS, eventually
+from ticketing import AsyncBroker
 
 
 def a_crowd_that_clicks_twice_buys_each_seat_once(shop: Shop) -> None:
@@ -123,6 +125,32 @@ def the_planner_holds_no_connection(shop: Shop) -> None:
         asyncio.run(buy())
 
 
+def a_busy_second_lock_does_not_look_like_work_that_never_began(shop: Shop) -> None:
+    async def attempt(broker: AsyncBroker, show: int) -> int:
+        try:
+            async with sale.lock_show(show):
+                begun.append(show)
+                await broker.acquire("show/0", wait=0, lease=PATIENCE_SECONDS)
+        except HTTPException as error:
+            return error.status_code
+        return 200
+
+    async def buy() -> None:
+        async with (
+            AsyncBroker.from_url(shop.lock_url) as broker,
+            broker.acquire("show/0", wait=PATIENCE_SECONDS, lease=PATIENCE_SECONDS),
+        ):
+            sale.app.state.broker = broker
+            assert await attempt(broker, 0) == 503
+            assert await attempt(broker, free_show) == 504
+
+    begun: list[int] = []
+    free_show = shop.add_show(1)
+    with mock.patch.multiple(sale, WAIT_SECONDS=0, ANSWER_SECONDS=PATIENCE_SECONDS):
+        asyncio.run(buy())
+    assert begun == [free_show], begun
+
+
 def concurrent_cancellations_free_the_seats_once(shop: Shop) -> None:
     plain, _ = shop.workers
     show, other_show, order = shop.add_show(2), shop.add_show(1), uuid4()
@@ -158,6 +186,7 @@ with open_shop(["plain", "patient"]) as opened:
         a_full_key_leaves_room_for_other_keys,
         a_write_that_hangs_has_an_unknown_outcome,
         connections_that_hang_are_replaced,
+        a_busy_second_lock_does_not_look_like_work_that_never_began,
         concurrent_cancellations_free_the_seats_once,
         other_failures_do_not_look_like_a_sell_out,
     ):

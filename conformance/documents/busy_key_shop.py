@@ -83,6 +83,7 @@ class Shop:
     workers: list[Worker]
     database_url: str
     database: psycopg.Connection[Any]
+    lock_url: str
     broker: Broker
     threads: ThreadPoolExecutor
     seats: list[list[int]] = field(default_factory=list)
@@ -118,7 +119,7 @@ def open_shop(kinds: list[str]) -> Iterator[Shop]:
         temporary_processes() as processes,
     ):
         database.execute(pathlib.Path(sale.__file__).with_suffix(".sql").read_bytes())
-        shop = Shop([], url, database, server.broker(), threads)
+        shop = Shop([], url, database, server.url, server.broker(), threads)
         for number, kind in enumerate(kinds):
             name = f"worker-{number}"
             urls = {"DATABASE_URL": f"{url}&application_name={name}", "TICKETING_URL": server.url}

@@ -1,7 +1,10 @@
 #!/usr/bin/env bash
-# Tests a program of the page "Errors" in its three cases: errors.sh COMMAND...
+# Tests a program of the page "Errors" in each of its cases: errors.sh SOURCE COMMAND...
 # The program sells seat-5 and uses the server on port 5225.
 set -euo pipefail
+
+source=$1
+shift
 
 # Time limit for each step.
 limit_seconds=60
@@ -21,10 +24,10 @@ crash_server() {
   wait "$server" 2>/dev/null || true
 }
 
-# Holds the lock until the file `enough` exists.
+# hold KEY: holds the lock until the file `enough` exists.
 hold() {
   rm -f enough held
-  ticketing lock seat-5 --lease 60s -- sh -c 'echo held; until [ -e enough ]; do sleep 0.05; done' >held 2>/dev/null &
+  ticketing lock "$1" --lease 60s -- sh -c 'echo held; until [ -e enough ]; do sleep 0.05; done' >held 2>/dev/null &
   holder=$!
   until_seen grep -q held held
 }
@@ -45,9 +48,27 @@ until_seen() {
 
 waits_in_queue() { ticketing-server status --admin-socket admin | grep -q "^in_flight 1"; }
 
+# add_work FILE LINE: adds a line to the work, after the sale and with the same indentation.
+add_work() { sed -i -E "s/^(\s*).*sold under fencing token.*/&\n\1$2/" "$1"; }
+
+# fails_after_one_sale MESSAGE COMMAND...: runs the program, which must sell once and then fail with this message.
+fails_after_one_sale() {
+  if timeout "$limit_seconds" "${@:2}" >said 2>&1 || [ "$(grep -c "^sold" said)" != 1 ] || ! grep -q "$1" said; then
+    echo "the program did not fail with '$1' after one sale; its output: $(cat said)"
+    exit 1
+  fi
+}
+
+# The shell script's work.
+cat >record-sale <<'END'
+#!/bin/sh
+echo "sold under fencing token $TICKETING_FENCING_TOKEN"
+END
+chmod +x record-sale
+
 # Retry: another process holds the lock for longer than the first wait.
 start_server
-hold
+hold seat-5
 start_program "$@"
 until_seen grep "^not held" said
 touch enough
@@ -56,7 +77,7 @@ grep -q "^sold under fencing token [0-9]" said
 wait "$holder"
 
 # Indeterminate: the server is killed while the program waits for the lock, and stays away.
-hold
+hold seat-5
 start_program "$@"
 until_seen waits_in_queue
 crash_server
@@ -74,5 +95,30 @@ start_program "$@"
 if wait "$program" || grep "^sold" said; then
   echo "the program did not give up; its output: $(cat said)"
   exit 1
+fi
+crash_server
+
+# A second lock: the work times out on a busy key after the sale. That error is retryable, but the sale must not be repeated.
+start_server
+hold receipts
+case $source in
+  *.py) add_work "$source" 'broker.acquire("receipts", wait=0, lease=5)' ;;
+  *.sh) add_work record-sale 'ticketing lock receipts --wait 0s -- true' ;;
+  *.go)
+    cp "$source" original
+    add_work "$source" 'if _, err := broker.Acquire(ctx, "receipts", ticketing.AcquireOptions{Lease: time.Second}); err != nil { return err }'
+    go build -o sell .
+    ;;
+esac
+fails_after_one_sale "not granted" "$@"
+touch enough
+wait "$holder"
+
+# Overrun: the work outlasts its lease. In Go, the program itself has to notice that.
+if [[ $source == *.go ]]; then
+  mv original "$source"
+  add_work "$source" 'time.Sleep(ticket.Remaining())'
+  go build -o sell .
+  fails_after_one_sale "longer than the lease" "$@"
 fi
 crash_server

@@ -136,9 +136,10 @@ def check_statements(url):
 
 
 def check_view(shop, payments):
-    def post(seat, order):
+    def post(seat, order, is_error_raised=True):
         with contextlib.closing(db.connection):
-            return Client().post(f"/seats/{seat}/orders/{order}").status_code
+            client = Client(raise_request_exception=is_error_raised)
+            return client.post(f"/seats/{seat}/orders/{order}").status_code
 
     def charge(seat, order):
         assert not db.connection.in_atomic_block
@@ -148,6 +149,9 @@ def check_view(shop, payments):
         with shop.broker.acquire("later", wait=PATIENCE_SECONDS, lease=PATIENCE_SECONDS) as ticket:
             shop.Seat.objects.filter(pk=seat).update(fence=ticket.token)
         return "late payment"
+
+    def charge_and_take_second_lock(seat, order):
+        shop.broker.acquire("receipts", wait=0, lease=PATIENCE_SECONDS)
 
     call_command("migrate", run_syncdb=True, verbosity=0)
     shop.Seat.objects.bulk_create([shop.Seat(1), shop.Seat(2), shop.Seat(3, fence=2**63 - 1)])
@@ -163,6 +167,13 @@ def check_view(shop, payments):
 
     payments.charge.side_effect = DeclinedError
     assert post(2, orders[0]) == 402, "the buyer's page would retry a declined card forever"
+
+    payments.charge.reset_mock()
+    payments.charge.side_effect = charge_and_take_second_lock
+    with shop.broker.acquire("receipts", wait=PATIENCE_SECONDS, lease=PATIENCE_SECONDS):
+        status = post(2, orders[0], is_error_raised=False)
+    assert status == 500, "a failure after the charge must reach the alert for 500s"
+    payments.charge.assert_called_once()
 
     payments.charge.side_effect = charge_too_slowly
     assert post(2, orders[0]) == 503

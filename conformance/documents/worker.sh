@@ -1,7 +1,10 @@
 #!/usr/bin/env bash
-# Tests the single active worker of the page "Leases and long jobs": worker.sh COMMAND...
+# Tests the single active worker of the page "Leases and long jobs": worker.sh SOURCE COMMAND...
 # The program holds the key `mailer` at the server on port 5225.
 set -euo pipefail
+
+source=$1
+shift
 
 # Time limit for each step.
 limit_seconds=30
@@ -57,3 +60,10 @@ until_seen one_waits
 kill -TERM "${started[3]}"
 until_seen none_waits
 wait "${started[3]}"
+
+# The work times out on a second lock, here the one that the first worker holds. The program must not begin the work again.
+sed -i -E 's/"mailer"/"other"/; s/^( *)print.*working.*/&\n\1broker.acquire("mailer", wait=0, lease=5)/' "$source"
+if timeout "$limit_seconds" "$@" >fourth 2>&1 || [ "$(grep -c "^working" fourth)" != 1 ] || ! grep -q "TimeoutError" fourth; then
+  echo "the worker has not failed after one step: $(cat fourth)"
+  exit 1
+fi
