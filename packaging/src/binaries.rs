@@ -105,7 +105,7 @@ fn cargo(release: &Release, target: &Target, profile: &str) -> Result<Command> {
     Ok(command)
 }
 
-/// Chooses the C compiler, which also links. `ring` contains C code.
+/// Chooses the C compiler, which also links. `ring` and AWS-LC contain C code.
 fn use_gcc(command: &mut Command, target: &Target) {
     let compiler = target.compiler().expect("Linux has one");
     let name = target.triple.replace('-', "_");

@@ -22,20 +22,35 @@ const HELLO: &[&str] = &[
     "12769381de0402d8a63af28f1b1e928727",
 ];
 
+/// The same without its key share. The server answers it by asking for another hello.
+const HELLO_WITHOUT_KEY: &[&str] = &[
+    "16030100900100008c0303178f8afe3cbbd6d3244dc40cb58ad7dca3606ba14518e9b7d25fdd21b3e61e",
+    "5720895f442c3f8e0d47db8ea8e25c0ba84b79b883596445f111bc73eb6aac46edf40002130101000041",
+    "0000000e000c0000096c6f63616c686f7374000a00040002001d000d0010000e08040805080604010501",
+    "06010403002b0003020304002d00020101003300020000",
+];
+
 pub(super) fn hellos(program: &Path, plan: Plan) -> Result<String, String> {
     let server = Server::start(program, "hellos", 4_096)?;
     let ping = server.ping()?;
     let idle = next_acquire(&ping, || Ok(()))?;
-    let hello = base16ct::lower::decode_vec(HELLO.concat()).expect("digits");
-    let (count, mut open) = (plan.client_count, Vec::new());
-    let flooded = next_acquire(&ping, || {
-        open = flood(server.address, count, &hello)?;
-        Ok(())
-    })?;
-    let figures =
-        format!("acquire on an idle server {idle:.2?}, after {count} TLS hellos {flooded:.2?}");
-    if flooded > idle + DELAY_MAX * plan.time_factor {
-        return Err(format!("{figures}; at most {DELAY_MAX:?} more are allowed"));
+    let mut figures = format!("acquire on an idle server {idle:.2?}");
+
+    for (name, hello) in [
+        ("TLS hellos", HELLO.concat()),
+        ("TLS hellos that are sent again", [HELLO_WITHOUT_KEY, HELLO].concat().concat()),
+    ] {
+        let hello = base16ct::lower::decode_vec(hello).expect("digits");
+        let (count, mut open) = (plan.client_count, Vec::new());
+        let flooded = next_acquire(&ping, || {
+            open = flood(server.address, count, &hello)?;
+            Ok(())
+        })?;
+
+        figures += &format!(", after {count} {name} {flooded:.2?}");
+        if flooded > idle + DELAY_MAX * plan.time_factor {
+            return Err(format!("{figures}; at most {DELAY_MAX:?} more are allowed"));
+        }
     }
     Ok(figures)
 }

@@ -14,7 +14,7 @@ use std::thread;
 use tokio::sync::{Notify, oneshot};
 
 /// How many polls of handshakes in progress may run in a row while a new handshake is waiting. A
-/// normal client needs one or two such polls, but an attacker can trigger one with every byte.
+/// normal client needs up to three such polls, but an attacker can trigger one with every byte.
 const BEGUN_STEP_COUNT_MAX: usize = 4;
 
 /// A pool of threads, which run at low priority where supported and exit when the pool is dropped.
@@ -209,6 +209,11 @@ impl<T: Send + 'static, F: Future<Output = T> + Send + 'static> Offloaded<F> {
                 None
             }
         }
+    }
+
+    /// Looks at the future between two steps. `None` if it has completed.
+    pub(crate) fn inspect<R>(&self, look: impl FnOnce(&F) -> R) -> Option<R> {
+        lock(&self.future).as_deref().map(look)
     }
 
     /// Waits until the next step can make progress.

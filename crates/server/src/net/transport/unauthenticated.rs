@@ -7,7 +7,8 @@
 //! handshake, and are displaced from the larger group (see [`Group::size`]). In a *crowd* (a burst
 //! of handshakes), nearly all are waiting for a signature, so the few signed ones can finish. If
 //! attackers send a `ClientHello` and go silent, the signed group becomes the larger one and loses
-//! connections.
+//! connections. A `HelloRetryRequest` costs the server no signature, so it leaves a connection in
+//! the unsigned group.
 //!
 //! A host that opens thousands of connections responds slowly on each, and displacing them only
 //! adds retries to its load. So if several clients took `CROWD_SLOW_TIME_MIN` to authenticate,
@@ -197,20 +198,22 @@ impl Place {
         result
     }
 
-    /// Records that the server has signed this connection's TLS handshake. The connection now takes
-    /// `place_count` units of the memory budget, and connections are displaced until the budget is
-    /// met.
-    pub(crate) fn record_signature(&mut self, place_count: usize) {
-        if std::mem::replace(&mut self.is_signed, true) {
+    /// Records that this connection has TLS state, and whether the server has signed its handshake
+    /// by now. The connection then takes `place_count` units of the memory budget, and connections
+    /// are displaced until the budget is met.
+    pub(crate) fn record_tls_state(&mut self, place_count: usize, is_signed: bool) {
+        if self.is_signed {
             return;
         }
+        self.is_signed = is_signed;
+
         let mut places = self.connections.lock();
         let source = self.source;
         let standing = self.standing;
         if let Some(entry) = places.unsigned.change(source, |of_source| of_source.remove(standing))
         {
             let entry = Entry { place_count, ..entry };
-            places.signed.change(source, |of_source| of_source.insert(standing, entry));
+            places.group(is_signed).change(source, |of_source| of_source.insert(standing, entry));
         }
         while places.used_count() > self.connections.place_count_max
             && places.larger_group().displace_one()
@@ -430,7 +433,7 @@ mod tests {
         let connections = Arc::new(limited);
         let mut silent = [(); 3].map(|()| connections.enter(source(1)).expect("a free place"));
         let mut large = connections.enter(source(2)).expect("a free place");
-        large.0.record_signature(3);
+        large.0.record_tls_state(3, true);
         assert_eq!(silent.each_mut().map(is_displaced), [true, true, false]);
         drop((silent, large));
         let places = connections.lock();
@@ -453,7 +456,7 @@ mod tests {
     fn signed(connections: &Arc<UnauthenticatedConnections>, from: Source) -> (Place, Displaced) {
         let mut connection = greet(connections, from).expect("a place");
         connection.0.set_standing(Standing::Idle);
-        connection.0.record_signature(3);
+        connection.0.record_tls_state(3, true);
         connection
     }
 

@@ -112,7 +112,7 @@ fn a_token_file_that_cannot_be_used_changes_nothing() {
 #[test]
 fn a_certificate_is_replaced_only_with_its_key() {
     let files = Files::new();
-    let pair = || rcgen::generate_simple_self_signed(["localhost".into()]).expect("a certificate");
+    let pair = || ticketing_test_servers::self_signed("localhost");
     let (old, new) = (pair(), pair());
     let write_cert = |pair: &CertifiedKey<_>| files.write("cert.pem", &pair.cert.pem());
     let write_key = |pair: &CertifiedKey<rcgen::KeyPair>| {

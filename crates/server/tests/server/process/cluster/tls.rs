@@ -30,7 +30,7 @@ impl Authority {
         params.distinguished_name.push(DnType::CommonName, name);
         params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
         change(&mut params);
-        let key = KeyPair::generate().expect("a key");
+        let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P384_SHA384).expect("a key");
         let issuer = CertifiedIssuer::self_signed(params, key).expect("a certificate");
         let files = tempfile::tempdir().expect("a directory");
         fs::write(files.path().join("ca.pem"), issuer.pem()).expect("written");
@@ -53,7 +53,7 @@ impl Authority {
         host: &str,
         usages: &[ExtendedKeyUsagePurpose],
     ) -> [String; 2] {
-        let key = KeyPair::generate().expect("a key");
+        let key = ticketing_test_servers::server_key();
         let mut params = CertificateParams::new([host.to_owned()]).expect("a name");
         params.extended_key_usages = usages.to_vec();
         let cert = params.signed_by(&key, &self.issuer).expect("signed");
