@@ -53,7 +53,9 @@ static const struct {
                                      "otherwise check whether renewals failed or an operator freed the key"},
     [TICKETING_ERROR_HOLD_REFUSED] = {"HoldRefused",
                                       "the server does not allow long holds; start it, or every node of a "
-                                      "cluster, with --long-holds or TICKETING_LONG_HOLDS=true"},
+                                      "cluster, with --long-holds or TICKETING_LONG_HOLDS=true. "
+                                      "If a single server has no state directory, drain it before you restart it, "
+                                      "or a key can have two holders"},
     [TICKETING_NOT_HELD] = {"NotHeld", "the token holds no lock: the lock was released before, or its lease has ended"},
 };
 

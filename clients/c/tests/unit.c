@@ -272,6 +272,14 @@ static void statuses_have_names(void **state) {
     assert_string_equal(ticketing_status_name((ticketing_status)200), "Unknown");
 }
 
+static void hold_refused_asks_for_a_drain(void **state) {
+    (void)state;
+    assert_string_equal(ticketing_strerror(TICKETING_ERROR_HOLD_REFUSED),
+                        "the server does not allow long holds; start it, or every node of a cluster, with "
+                        "--long-holds or TICKETING_LONG_HOLDS=true. If a single server has no state directory, "
+                        "drain it before you restart it, or a key can have two holders");
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(key_rule),
@@ -286,6 +294,7 @@ int main(void) {
         cmocka_unit_test(a_key_given_as_a_path_is_hidden),
         cmocka_unit_test(a_comment_on_an_end_line_hides_the_next_certificate),
         cmocka_unit_test(statuses_have_names),
+        cmocka_unit_test(hold_refused_asks_for_a_drain),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
