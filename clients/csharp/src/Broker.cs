@@ -179,7 +179,8 @@ namespace Ticketing
         /// </summary>
         /// <remarks>
         /// The work isn't interrupted when the lease ends, so pass <see cref="Ticket.LeaseEnd"/> to the calls that need the lock.
-        /// If the work throws, you get its exception. A failed release throws nothing.
+        /// A failed release throws nothing. If the work throws, you get its exception, which may be a retryable error from a second
+        /// lock. So only retry this call if the work never began.
         /// <code>
         /// var times = new AcquireOptions(wait: TimeSpan.FromSeconds(5), lease: TimeSpan.FromSeconds(30));
         /// await broker.WithLockAsync("order-1234", times, async ticket =>

@@ -1,0 +1,89 @@
+using System;
+using System.Diagnostics;
+using System.IO;
+using System.Linq;
+using System.Text.RegularExpressions;
+using System.Threading;
+using System.Threading.Tasks;
+using NUnit.Framework;
+
+namespace Ticketing.Tests
+{
+    /// <summary>Runs the README's retry loop with work that takes a second, busy lock.</summary>
+    [TestFixture]
+    public sealed class ReadmeTests : BrokerFixture
+    {
+        private const string Work = "Console.WriteLine(\"charged\"); await broker.AcquireAsync(\"busy\", times);";
+
+        /// <summary>Runs the example's Main, because an unhandled exception would dump core.</summary>
+        private const string Caller = @"
+            class Caller
+            {
+                static async Task Main()
+                {
+                    try { await Program.Run(); }
+                    catch (LockTimeoutException error) { Console.WriteLine(""failed: "" + error.Message); }
+                }
+            }";
+
+        private static readonly TimeSpan RunTimeMax = TimeSpan.FromMinutes(2);
+        private static readonly string Client = Path.Combine(VectorTests.Folder(), "..", "clients", "csharp");
+
+        [Test]
+        public async Task TheLoopRetriesTheAcquireButNotTheWork()
+        {
+            string readme = File.ReadAllText(Path.Combine(Client, "README.md"));
+            string example = Regex.Match(readme, "<!-- run: Retry.cs: .*?```csharp(.*?)```", RegexOptions.Singleline).Groups[1].Value;
+            string program = Regex.Replace(example, "Console.WriteLine.*holding .*", Work)
+                .Replace("static async Task Main", "internal static async Task Run");
+
+            int acquires = 0;
+            Action<Received> grant = ScriptedServer.GrantAll();
+            ScriptedServer server = Serve(request =>
+            {
+                if (request.Op == 'A' && (Interlocked.Increment(ref acquires) == 1 || request.Key == "busy"))
+                {
+                    request.Peer.Reply('T', request.RequestId);
+                }
+                else
+                {
+                    grant(request);
+                }
+            });
+
+            string output = await Run(program + Caller, server);
+
+            Assert.That(output.Split('\n').Count(line => line == "charged"), Is.EqualTo(1), output);
+            Assert.That(output, Does.Match("failed: .*\"busy\""));
+        }
+
+        private static async Task<string> Run(string program, ScriptedServer server)
+        {
+            string source = Path.GetTempFileName();
+            File.WriteAllText(source, program);
+            var command = new ProcessStartInfo(Path.Combine(Client, "scripts", "run-program.sh"), new[] { source })
+            {
+                RedirectStandardOutput = true,
+                RedirectStandardError = true,
+            };
+            foreach (string name in command.Environment.Keys.Where(name => name.StartsWith("TICKETING_", StringComparison.Ordinal)).ToArray())
+            {
+                command.Environment.Remove(name);
+            }
+
+            command.Environment["TICKETING_URL"] = "ticketing://" + server.Address;
+
+            using Process process = Process.Start(command)!;
+            try
+            {
+                Task<string[]> output = Task.WhenAll(process.StandardOutput.ReadToEndAsync(), process.StandardError.ReadToEndAsync());
+                return string.Concat(await output.WaitAsync(RunTimeMax));
+            }
+            finally
+            {
+                process.Kill(entireProcessTree: true);
+                File.Delete(source);
+            }
+        }
+    }
+}
