@@ -127,7 +127,7 @@ namespace Ticketing
         /// <summary>How long a long wait may fail to get into any server's queue before the broker warns.</summary>
         internal static readonly TimeSpan WarningDelay = TimeSpan.FromSeconds(10);
 
-        /// <summary>The minimum time between a broker's warnings about long waits.</summary>
+        /// <summary>The minimum time between a broker's warnings about long waits, or about lost locks.</summary>
         internal static readonly TimeSpan WarningPause = TimeSpan.FromSeconds(60);
 
         /// <summary>How long an acquire with wait 0 may search for a server.</summary>

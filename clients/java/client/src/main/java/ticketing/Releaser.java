@@ -15,6 +15,8 @@ final class Releaser {
     /** A release ends the restarts of its grant. */
     final Holds holds;
 
+    final LossWarning lossWarning = new LossWarning();
+
     private final Router router;
     private final Timers timers;
     private final Events events;

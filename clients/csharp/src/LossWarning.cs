@@ -1,0 +1,50 @@
+using System;
+using System.Threading.Tasks;
+
+namespace Ticketing
+{
+    /// <summary>Warns that a lock was lost under a block that would otherwise end without an error. Thread-safe.</summary>
+    internal sealed class LossWarning
+    {
+        private readonly object gate = new object();
+        private TimeSpan quietUntil;
+
+        /// <summary>
+        /// Writes the warning, unless the broker has done so recently. Writing may block, so it gets its own thread. Await the task,
+        /// or a program that exits right after the block could lose the warning.
+        /// </summary>
+        internal async Task Write(byte[][] keys)
+        {
+            if (!TakeTurn(Clock.Now))
+            {
+                return;
+            }
+
+            string line = $"Ticketing: warning: the lock on {Keys.Quoted(keys)} was no longer held when it was released, "
+                + "so another client may have held it meanwhile; "
+                + "check whether its lease expired, an operator freed the key or the server restarted";
+            try
+            {
+                await OwnThread.Run("warn", () => Console.Error.WriteLine(line));
+            }
+            catch (Exception)
+            {
+                // The work is done, so a faulty writer or a shortage of threads must not make the block fail.
+            }
+        }
+
+        internal bool TakeTurn(TimeSpan now)
+        {
+            lock (gate)
+            {
+                if (now < quietUntil)
+                {
+                    return false;
+                }
+
+                quietUntil = now + Limits.WarningPause;
+                return true;
+            }
+        }
+    }
+}

@@ -1,0 +1,170 @@
+using System;
+using System.IO;
+using System.Linq;
+using System.Threading;
+using System.Threading.Tasks;
+using NUnit.Framework;
+using Ticketing.DistributedLock;
+
+namespace Ticketing.Tests
+{
+    /// <summary>The warning about a lock that was lost under a block. These tests replace standard error, so they run alone.</summary>
+    [TestFixture]
+    public sealed class LostLockTests : BrokerFixture
+    {
+        private const string Key = "lost-under-a-block";
+        private static readonly AcquireOptions Short = new AcquireOptions(TimeSpan.FromSeconds(5), TimeSpan.FromSeconds(2));
+
+        [Test]
+        public async Task ALostLockWarnsOnceForEachBroker()
+        {
+            string[] warnings = await Warnings("N", async broker =>
+            {
+                await broker.WithLockAsync(Key + "\t", Times, _ => Task.CompletedTask);
+                await EmptyBlock(broker);
+            });
+
+            string expected = $"Ticketing: warning: the lock on \"{Key}\\u0009\" was no longer held when it was released, "
+                + "so another client may have held it meanwhile; "
+                + "check whether its lease expired, an operator freed the key or the server restarted";
+            Assert.That(warnings, Is.EqualTo(new[] { expected }));
+        }
+
+        [TestCase("N", 1)]
+        [TestCase("EN", 1)]
+        [TestCase("R", 0)]
+        [TestCase("ER", 0)]
+        [TestCase("xN", 0)]
+        [TestCase("xEN", 0)]
+        [TestCase("IN", 0)]
+        [TestCase("IEN", 0)]
+        [TestCase("-N", 0)]
+        public async Task ABlockWarnsOnlyIfNoEarlierAttemptCanHaveFreedTheLock(string answers, int count) =>
+            Assert.That(await Warnings(answers, EmptyBlock), Has.Length.EqualTo(count));
+
+        [Test]
+        public async Task AProgramOrAdapterThatReleasesTheLockItselfGetsNoWarning()
+        {
+            string[] warnings = await Warnings("N", async broker =>
+            {
+                await broker.WithLockAsync(Key, Times, ticket => ticket.ReleaseAsync());
+                var locks = new TicketingLockProvider(broker, TimeSpan.FromSeconds(30), logError: _ => { });
+                await (await locks.CreateLock(Key).AcquireAsync()).DisposeAsync();
+            });
+
+            Assert.That(warnings, Is.Empty);
+        }
+
+        [Test]
+        public async Task ABlockThatThrowsLeaseEndedIsSilent() =>
+            Assert.That(await Warnings("N", broker => Fails(ErrorCode.LeaseEnded, () => broker.WithLockAsync(Key, Short, Outlast))), Is.Empty);
+
+        [Test]
+        public async Task AwaitUsingWarnsAfterItsLeaseHasExpired()
+        {
+            string[] warnings = await Warnings("N", async broker =>
+            {
+                await using Ticket ticket = await broker.AcquireAsync(Key, Short);
+                await Outlast(ticket);
+            });
+
+            Assert.That(warnings, Has.Length.EqualTo(1));
+        }
+
+        [Test]
+        public async Task AWriterThatBlocksAndThenThrowsDisturbsNoCall()
+        {
+            await Warnings("NR", async broker =>
+            {
+                using var writer = new FaultyWriter();
+                Console.SetError(writer);
+                Task block = EmptyBlock(broker);
+                try
+                {
+                    await ScriptedServer.Until(() => writer.IsCalled, "the warning");
+                    await EmptyBlock(broker).WaitAsync(TimeSpan.FromSeconds(30));
+                }
+                finally
+                {
+                    writer.End.SetResult(true);
+                }
+
+                await block;
+            });
+        }
+
+        [Test]
+        public void TheWarningComesAgainAfterAMinute()
+        {
+            var warning = new LossWarning();
+            bool[] turns = new[] { 0, 59, 60 }.Select(seconds => warning.TakeTurn(TimeSpan.FromSeconds(seconds))).ToArray();
+            Assert.That(turns, Is.EqualTo(new[] { true, false, true }));
+        }
+
+        private static async Task EmptyBlock(Broker broker)
+        {
+            await using Ticket ticket = await broker.AcquireAsync(Key, Times);
+        }
+
+        private static Task Outlast(Ticket ticket) => ScriptedServer.Until(() => ticket.Remaining == TimeSpan.Zero, "the end of the lease");
+
+        /// <summary>
+        /// Returns the warnings that a program causes. <paramref name="answers"/> has the server's answers to the releases, of which
+        /// the last one repeats: E is NotActive, x closes the connection, and - is no answer.
+        /// </summary>
+        private async Task<string[]> Warnings(string answers, Func<Broker, Task> program)
+        {
+            int releases = 0;
+            Action<Received> grant = ScriptedServer.GrantAll();
+            ScriptedServer server = Serve(request =>
+            {
+                if (request.Op == 'A' || request.Withdraws(request))
+                {
+                    grant(request);
+                    return;
+                }
+
+                char answer = answers[Math.Min(Interlocked.Increment(ref releases), answers.Length) - 1];
+                if (answer == 'x')
+                {
+                    request.Peer.Close();
+                }
+                else if (answer != '-')
+                {
+                    request.Peer.Reply(answer, request.RequestId, answer == 'E' ? new[] { Reply.CodeNotActive } : Array.Empty<byte>());
+                }
+            });
+
+            TextWriter original = Console.Error;
+            using var errors = new StringWriter();
+            Console.SetError(errors);
+            try
+            {
+                await program(Connect(server.Address));
+            }
+            finally
+            {
+                Console.SetError(original);
+            }
+
+            Assert.That(releases, Is.AtLeast(answers.Length), "the client gave up before the last answer");
+            return errors.ToString().Split(Environment.NewLine).Where(line => line.Contains(Key)).ToArray();
+        }
+
+        private sealed class FaultyWriter : StringWriter
+        {
+            private volatile bool isCalled;
+
+            internal bool IsCalled => isCalled;
+
+            internal TaskCompletionSource<bool> End { get; } = new TaskCompletionSource<bool>();
+
+            public override void WriteLine(string? value)
+            {
+                isCalled = true;
+                End.Task.Wait();
+                throw new IOException("a faulty writer");
+            }
+        }
+    }
+}
