@@ -9,6 +9,7 @@ import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.Consumer;
+import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.mockito.Mockito;
@@ -20,6 +21,12 @@ import ticketing.internal.Losses;
 class LostLockTest {
     private static final String KEY = "lost-under-a-block";
     private static final AcquireOptions TIMES = AcquireOptions.of(Duration.ofSeconds(5), Duration.ofSeconds(30));
+
+    /** The tests run inside the client's module, which doesn't require the module that {@link WarningLog} uses. */
+    @BeforeAll
+    static void readLoggingModule() {
+        LostLockTest.class.getModule().addReads(ModuleLayer.boot().findModule("java.logging").orElseThrow());
+    }
 
     @Test
     void aLostLockWarnsOnceForEachBroker() throws Exception {
