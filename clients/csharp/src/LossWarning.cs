@@ -13,16 +13,15 @@ namespace Ticketing
         /// Writes the warning, unless the broker has done so recently. Writing may block, so it gets its own thread. Await the task,
         /// or a program that exits right after the block could lose the warning.
         /// </summary>
-        internal async Task Write(byte[][] keys)
+        internal async Task Write(byte[][] keys, ulong token)
         {
             if (!TakeTurn(Clock.Now))
             {
                 return;
             }
 
-            string line = $"Ticketing: warning: the lock on {Keys.Quoted(keys)} was no longer held when it was released, "
-                + "so another client may have held it meanwhile; "
-                + "check whether its lease expired, an operator freed the key or the server restarted";
+            string line = $"Ticketing: warning: the lock on {Keys.Quoted(keys)} (fencing token {token}) was no longer held "
+                + "when it was released; another client may have acquired it while the work was running";
             try
             {
                 await OwnThread.Run("warn", () => Console.Error.WriteLine(line));

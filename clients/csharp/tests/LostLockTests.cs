@@ -24,9 +24,8 @@ namespace Ticketing.Tests
                 await EmptyBlock(broker);
             });
 
-            string expected = $"Ticketing: warning: the lock on \"{Key}\\u0009\" was no longer held when it was released, "
-                + "so another client may have held it meanwhile; "
-                + "check whether its lease expired, an operator freed the key or the server restarted";
+            string expected = $"Ticketing: warning: the lock on \"{Key}\\u0009\" (fencing token 1) was no longer held "
+                + "when it was released; another client may have acquired it while the work was running";
             Assert.That(warnings, Is.EqualTo(new[] { expected }));
         }
 

@@ -1,7 +1,5 @@
 package ticketing;
 
-import java.util.List;
-
 /** Warns that a lock was lost under a block that would otherwise end without an error. Thread-safe. */
 final class LossWarning {
     /** A {@link System#nanoTime()} value. Guarded by this. */
@@ -11,14 +9,14 @@ final class LossWarning {
      * Logs the warning, unless the broker has done so recently. It uses the block's own thread, because a program that
      * exits right after the block could lose a warning from a background thread.
      */
-    void log(List<byte[]> keys) {
+    void log(Grant grant) {
         if (!takeTurn(System.nanoTime())) {
             return;
         }
 
-        String warning = "the lock on " + Keys.quoted(keys) + " was no longer held when it was released, "
-                + "so another client may have held it meanwhile; "
-                + "check whether its lease expired, an operator freed the key or the server restarted";
+        String warning = "the lock on " + Keys.quoted(grant.keys()) + " (fencing token "
+                + Long.toUnsignedString(grant.token()) + ") was no longer held when it was released; "
+                + "another client may have acquired it while the work was running";
         try {
             System.getLogger("ticketing").log(System.Logger.Level.WARNING, warning);
         } catch (RuntimeException expected) {

@@ -35,9 +35,8 @@ class LostLockTest {
             broker.acquire(KEY, TIMES).close();
         });
 
-        String expected = "the lock on \"" + KEY + "\\u0009\" was no longer held when it was released, "
-                + "so another client may have held it meanwhile; "
-                + "check whether its lease expired, an operator freed the key or the server restarted";
+        String expected = "the lock on \"" + KEY + "\\u0009\" (fencing token 1) was no longer held when it was "
+                + "released; another client may have acquired it while the work was running";
         assertEquals(List.of(expected), warnings);
     }
 
