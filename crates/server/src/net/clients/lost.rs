@@ -115,8 +115,8 @@ impl LostConnections {
         }
     }
 
-    /// Closes lost connections if the limit is still reached. Returns `true` if it has found or made
-    /// room.
+    /// Closes lost connections if the limit is still reached. Returns `true` if it has found or
+    /// made room.
     fn make_room(&self, shared: &Shared, refusals: &Refusals, holds: &[Hold]) -> bool {
         let application = refusals.application.as_deref();
         let is_own = |hold: &&Hold| application.is_none_or(|rights| rights.allows(&hold.key));
