@@ -104,8 +104,9 @@ pub fn main() -> ExitCode {
         config::read_with_files(std::env::args_os(), std::env::vars_os());
     if let Some(arguments) = &mut arguments {
         arguments.settings.env_files = env_files;
+        let starts = matches!(arguments.command, None | Some(Command::Check(_)));
+        faults.extend(arguments.settings.unsupported(starts));
     }
-    faults.extend(arguments.iter().flat_map(|arguments| arguments.settings.unsupported()));
 
     let format = format_of_errors(arguments.as_ref());
     let result = match arguments {
