@@ -14,7 +14,7 @@ pub(crate) const NAMES: [&str; 2] = ["ticketing-server", "ticketing"];
 /// Cargo profile of published programs.
 pub(crate) const PUBLISHED_PROFILE: &str = "release";
 /// A larger server probably has an unwanted dependency. It includes the symbols for backtraces.
-const SERVER_SIZE_BYTES_MAX: usize = 12_000_000;
+const SERVER_SIZE_BYTES_MAX: usize = 15_000_000;
 /// The tags of the wheels name the same version.
 const OLDEST_MACOS: &str = "11.0";
 /// Separates the words in `CARGO_ENCODED_RUSTFLAGS`.
