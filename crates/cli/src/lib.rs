@@ -43,6 +43,7 @@ mod sys;
 #[cfg(unix)]
 mod terminal;
 mod terms;
+mod usage;
 #[cfg(windows)]
 #[expect(unsafe_code, reason = "it makes the system calls")]
 mod windows;
@@ -103,7 +104,7 @@ fn run(
     let arguments = match arguments {
         Ok(arguments) => arguments,
         Err(error) if error.use_stderr() => {
-            messages.write(args::explain(error));
+            messages.write(usage::explain(error));
             return exit::USAGE.into();
         }
         Err(help_or_version) => {

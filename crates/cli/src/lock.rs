@@ -11,6 +11,7 @@ use crate::settings::{FENCING_TOKEN_VARIABLE, TOKEN_VARIABLE, URL_VARIABLE};
 use crate::signals::{self, Signals};
 use crate::supervise::Supervisor;
 use crate::terms::{Terms, unix_end};
+use std::env;
 use std::ffi::OsStr;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -23,6 +24,8 @@ use tokio::time::Instant;
 const WAIT_MIN: Duration = Duration::from_secs(1);
 const TOO_LATE: &str = "the lock was granted with too little of its lease left, so the command was \
                         not run; try again, or use a shorter --budget";
+const NESTED: &str = "; this call is inside another `ticketing lock`, so if that one holds the \
+                      same key, waiting longer cannot help: remove the inner call";
 
 /// The locks that were granted.
 #[derive(Default)]
@@ -130,12 +133,16 @@ impl Held {
             Err(Error::Timeout) if minimum_hold.is_some() => {
                 return Err(Failure::new(skipped, "skipped: another run holds the lock"));
             }
-            Err(Error::Timeout) => return Err(Failure::of_timeout(skipped, &lock.keys())),
+            Err(Error::Timeout) => {
+                let mut failure = Failure::of_timeout(skipped, &lock.keys());
+                failure.problem.extend(env::var_os(FENCING_TOKEN_VARIABLE).map(|_| NESTED));
+                return Err(failure);
+            }
             Err(Error::Busy) => return Err(Failure::of_busy(&lock.keys())),
             Err(Error::Rejected(ErrorCode::BadKey)) => {
                 return Err(Failure::of_rights(&lock.keys()));
             }
-            Err(error) => return Err(lock.settings.explain(error)),
+            Err(error) => return Err(lock.settings.explain_call(error, broker)),
         };
         terms.granted(ticket);
 

@@ -86,7 +86,7 @@ async fn check_and_measure(ping: &Ping, brokers: &[Broker]) -> Result<(), Failur
             failure.problem += ", or pass a --key that the token is allowed to lock";
             failure
         }
-        error => ping.settings.explain(error),
+        error => ping.settings.explain_call(error, &brokers[0]),
     };
 
     let connected = replicas::connected(brokers).await.map_err(explain)?;

@@ -9,7 +9,7 @@ use std::io::{self, IsTerminal};
 use std::path::PathBuf;
 use ticketing_auth::{TokenSet, bare, is_url, path_warning, visible_path, without_url_tokens};
 use ticketing_client::{
-    Broker, BrokerBuilder, Error, MISSING_TOKEN_ADVICE, Tls, split_addresses, url_paths,
+    Broker, BrokerBuilder, Error, Hindrance, MISSING_TOKEN_ADVICE, Tls, split_addresses, url_paths,
     url_without_token,
 };
 
@@ -24,6 +24,9 @@ pub(crate) const FENCING_TOKEN_VARIABLE: &str = "TICKETING_FENCING_TOKEN";
 /// client always includes.
 const REFUSED: &str = "the server refused the token, or its cluster has another fingerprint; check \
                        the client's token and fingerprint";
+/// The same for a single server, which has no fingerprint.
+const REFUSED_BY_SINGLE: &str = "the server refused the token; check that it is this server's \
+                                 token, and leave it out if the server has none";
 
 #[derive(Args, Debug)]
 #[command(next_help_heading = "Connection")]
@@ -241,12 +244,48 @@ impl Settings {
         if is_refused && let Some(problem) = self.missing_token() {
             failure.problem = problem;
         } else if is_refused && !self.has_colon_in_token() {
-            failure.problem = REFUSED.into();
+            failure.problem = if self.is_cluster() { REFUSED } else { REFUSED_BY_SINGLE }.into();
         } else if failure.problem.ends_with(MISSING_TOKEN_ADVICE) {
             // Without a token, the client rejects non-loopback addresses before it even connects.
             failure.problem.extend(self.outer_remedy().map(|remedy| format!("; {remedy}")));
         }
         failure
+    }
+
+    /// Like [`Self::explain`], for an error of a call. If `broker` knows why it cannot connect, the
+    /// advice names the URL's part or the flag to change, whichever the user has passed.
+    pub(crate) fn explain_call(&self, error: Error, broker: &Broker) -> Failure {
+        let (Error::NotConnected { .. }, Some((address, hindrance))) = (&error, broker.hindrance())
+        else {
+            return self.explain(error);
+        };
+
+        let (problem, with_url, with_flags) = match hindrance {
+            Hindrance::NoHello => (
+                "accepted the connection, but sent nothing; if it is the client port of a server \
+                 with TLS",
+                "connect with a ticketings:// URL",
+                "add --tls-ca PATH or --tls system",
+            ),
+            Hindrance::NoTls => (
+                "did not answer with TLS; if it is the client port of a server without TLS",
+                "connect with a ticketing:// URL",
+                "leave out --tls and --tls-ca (TICKETING_TLS, TICKETING_TLS_CA)",
+            ),
+            Hindrance::UnknownIssuer => (
+                "has a certificate from a CA that is not trusted, or lacks an intermediate \
+                 certificate; to trust its CA",
+                "put ca=PATH in the URL",
+                "use --tls-ca PATH",
+            ),
+        };
+        let remedy = if self.url.is_some() { with_url } else { with_flags };
+        Error::NotConnected { reason: format!("{address} {problem}, {remedy}") }.into()
+    }
+
+    fn is_cluster(&self) -> bool {
+        let is_in_url = |url: &String| url.contains("fingerprint=");
+        self.fingerprint.is_some() || self.url.as_ref().is_some_and(is_in_url)
     }
 
     /// Returns the message for a refused handshake if no token was configured, otherwise `None`.
@@ -256,8 +295,8 @@ impl Settings {
         if is_in_url || self.token_file.is_some() || env::var_os(TOKEN_VARIABLE).is_some() {
             return None;
         }
-        let is_cluster = self.fingerprint.is_some() || url.contains("fingerprint=");
-        let other_cause = if is_cluster { ", or its cluster has another fingerprint" } else { "" };
+        let other_cause =
+            if self.is_cluster() { ", or its cluster has another fingerprint" } else { "" };
         let remedy = self.outer_remedy().unwrap_or_else(|| {
             format!("put the token before @ in the URL, or use --token-file or {TOKEN_VARIABLE}")
         });

@@ -122,7 +122,8 @@ async fn a_capital_m_is_minutes_and_a_message_repeats_what_was_typed() {
         ("--hold-max 1h --grace 0.5m", "--grace 0.5m: "),
         ("--hold-min 1h", "--hold-min 1h: "),
         ("--lease 5M", "--lease 5M: "),
-        ("--lease 1m --budget 2min", "--lease 1m: must be longer than --budget 2min "),
+        ("--lease 1m --budget 2min", "--budget 2min does not fit into --lease 1m; use "),
+        ("--budget 2m", "--budget 2m does not fit into the default lease of 60s; add "),
         ("--wait 1h", "--wait 1h: "),
     ] {
         let output = run(flags).await;

@@ -25,8 +25,29 @@ async fn a_key_may_begin_with_a_hyphen() {
         assert_eq!(server.requests()[0].keys, keys);
     }
     let server = Server::start(grant).await;
-    let refused = output(ticketing(server.address, &["lock", "-x", "--", "true"])).await;
+    let refused = output(ticketing(server.address, &["lock", "-q", "--", "true"])).await;
     assert!(code(&refused) == 64 && stderr(&refused).contains("use '--key KEY'"), "{refused:?}");
+}
+
+#[tokio::test]
+async fn flags_from_other_tools_get_a_tip_instead_of_a_guess() {
+    let server = Server::start(grant).await;
+    for (line, tip) in [
+        ("lock -n k -- true", "'--wait 0s'"),
+        ("lock -w 5 k -- true", "'--wait 30s'"),
+        ("lock k --ttl 5 -- true", "'--lease 60s'"),
+        ("lock k --password secret -- true", "TICKETING_TOKEN"),
+        ("lock k --password secret true", "put '--'"),
+        ("lock k --unheard-of -- true", "unexpected argument"),
+        ("ping -c 3", "'--count COUNT'"),
+    ] {
+        let refused = output(ticketing(server.address, &Vec::from_iter(line.split(' ')))).await;
+        let message = stderr(&refused);
+        assert!(code(&refused) == 64 && message.contains(tip), "{line}: {message}");
+        for wrong in ["hyphen", "--pass-token", "secret"] {
+            assert!(!message.contains(wrong), "{line}: {message}");
+        }
+    }
 }
 
 #[tokio::test]

@@ -64,6 +64,21 @@ async fn unreachable(address: SocketAddr, flags: &[&str], reason: &str) {
     fails(address, flags, &[], &expected).await;
 }
 
+/// Checks the message about a server that one of the flags would make reachable.
+async fn hindered(address: SocketAddr, flags: &[&str], reason: &str) {
+    let expected = format!("69: ticketing: no server could be reached: ADDRESS {reason}");
+    fails(address, flags, &[], &expected).await;
+}
+
+#[tokio::test]
+async fn a_nested_call_times_out() {
+    let server =
+        Server::start(|request| Act::Reply(Reply::TimedOut { request_id: request.id })).await;
+    let inside = failure(server.address, &[], &[("TICKETING_FENCING_TOKEN", "7")]).await;
+    assert!(inside.starts_with("75: ") && inside.contains("inside another"), "{inside}");
+    assert!(!failure(server.address, &[], &[]).await.contains("inside another"));
+}
+
 #[tokio::test]
 async fn no_server_is_listening() {
     let address = free_address(Ipv4Addr::LOCALHOST).expect("a free port");
@@ -93,8 +108,8 @@ async fn an_invalid_key_gets_no_advice_about_a_rust_function() {
 async fn the_token_is_wrong() {
     let server = Server::start(refuse).await;
     let token = [("TICKETING_TOKEN", "not what this server accepts")];
-    let refused = "77: ticketing: the server refused the token, or its cluster has another \
-                   fingerprint; check the client's token and fingerprint";
+    let refused = "77: ticketing: the server refused the token; check that it is this server's \
+                   token, and leave it out if the server has none";
     fails(server.address, &[], &token, refused).await;
     let short = "64: ticketing: TICKETING_TOKEN: the token has 5 bytes, but needs at least 16; use \
                  a longer one, such as 32 random bytes in hex";
@@ -165,27 +180,23 @@ async fn the_tls_handshake_fails() {
     let misnamed = authority.server("other.example", version).await;
     let own = authority.server_with_its_own(version).await;
     tokio::join!(
-        unreachable(
+        hindered(
             plain,
             &with_ours,
-            "TLS: received corrupt message of type InvalidContentType; check that the server uses \
-             TLS"
+            "did not answer with TLS; if it is the client port of a server without TLS, leave out \
+             --tls and --tls-ca (TICKETING_TLS, TICKETING_TLS_CA)"
         ),
-        unreachable(
+        hindered(
             right,
             &[],
-            "no answer yet; if the server uses TLS, connect with a ticketings:// URL. Also check \
-             that this is its client port (details: the server may expect TLS, or a proxy may wait \
-             for the client's first byte; in this protocol the server speaks first; the wait ended \
-             while the connection was still being made: wait longer)"
+            "accepted the connection, but sent nothing; if it is the client port of a server with \
+             TLS, add --tls-ca PATH or --tls system"
         ),
-        unreachable(
+        hindered(
             right,
             &with_theirs,
-            "TLS: invalid peer certificate: UnknownIssuer; the server's certificate is not signed \
-             by a trusted CA; add its CA to this client's CA file (ca= in the URL, or \
-             TICKETING_TLS_CA instead of TICKETING_TLS) and restart the client, or add \
-             any missing intermediate certificate on the server"
+            "has a certificate from a CA that is not trusted, or lacks an intermediate \
+             certificate; to trust its CA, use --tls-ca PATH"
         ),
         unreachable(
             misnamed,

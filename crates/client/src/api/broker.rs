@@ -5,7 +5,7 @@ use crate::calls::acquire::acquire;
 use crate::config::domain::Domain;
 use crate::config::keys::Keys;
 use crate::config::options::AcquireOptions;
-use crate::error::Error;
+use crate::error::{Error, Hindrance};
 use crate::router::pool::Stage;
 use crate::shared::{Anchor, Shared};
 use crate::time::clock::{self, Instant};
@@ -157,6 +157,12 @@ impl Broker {
     #[doc(hidden)]
     pub fn divert_warnings(&self) -> UnboundedReceiver<String> {
         self.anchor.shared.warnings.divert()
+    }
+
+    /// For the CLI: an address and why it cannot be used, if all addresses have that problem.
+    #[doc(hidden)]
+    pub fn hindrance(&self) -> Option<(String, Hindrance)> {
+        self.anchor.shared.pool.hindrance()
     }
 
     /// For the CLI's own retry loop: reports that acquires of `key` have been failing since

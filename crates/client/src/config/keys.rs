@@ -29,14 +29,14 @@ impl Keys {
             if set.len() > 2 * SET_KEY_COUNT_MAX {
                 set.sort_unstable();
                 set.dedup();
-                check_count(set.len())?;
+                check_count(set.len(), "at least ")?;
             }
         }
 
         // The protocol wants keys ordered by their bytes, which is the order of `str`.
         set.sort_unstable();
         set.dedup();
-        check_count(set.len())?;
+        check_count(set.len(), "")?;
 
         if let [key] = &*set {
             return Ok(Self::One(Arc::from(&**key)));
@@ -105,11 +105,14 @@ fn checked(key: &[u8]) -> Result<&str, Error> {
     )))
 }
 
-fn check_count(count: usize) -> Result<(), Error> {
+/// `qualifier` goes before the count in the error.
+fn check_count(count: usize, qualifier: &str) -> Result<(), Error> {
     if (1..=SET_KEY_COUNT_MAX).contains(&count) {
         Ok(())
     } else {
-        Err(Error::invalid(format!("a key set must have 1 to 16 distinct keys; counted {count}")))
+        Err(Error::invalid(format!(
+            "a key set must have 1 to 16 distinct keys; counted {qualifier}{count}"
+        )))
     }
 }
 
@@ -119,6 +122,12 @@ mod tests {
 
     fn set(keys: &[&str]) -> Result<Vec<String>, Error> {
         Keys::set(keys).map(|keys| keys.iter().map(str::to_owned).collect())
+    }
+
+    #[test]
+    fn a_count_that_stopped_early_is_a_lower_bound() {
+        let says = |count| Keys::set((0..count).map(|n| format!("k{n}"))).unwrap_err().to_string();
+        assert!(says(20).ends_with("counted 20") && says(40).ends_with("counted at least 33"));
     }
 
     #[test]

@@ -1,6 +1,6 @@
 //! What a broker knows about its addresses: their slots, and why they are not connected.
 
-use crate::error::Error;
+use crate::error::{Error, Hindrance};
 use crate::limits::STEP_SLOW;
 use crate::time::clock::{self, Instant};
 
@@ -23,6 +23,8 @@ pub(crate) enum Step {
     /// Waiting for the first byte of the server's hello on a connection without TLS.
     Hello,
     Other,
+    /// The attempt is about to fail for this reason.
+    Ending(Hindrance),
 }
 
 struct Entry {
@@ -31,6 +33,8 @@ struct Entry {
     slot: Option<usize>,
     /// Why the connection last failed.
     failure: Option<String>,
+    /// The cause of `failure`, if it is one of the known ones.
+    hindrance: Option<Hindrance>,
     /// The current step of the connection attempt in progress, and when that step began.
     step: Option<(Step, Instant)>,
 }
@@ -49,7 +53,8 @@ pub(crate) struct Directory {
 impl Directory {
     pub(crate) fn new(addresses: Vec<String>) -> Self {
         let owners = vec![None; addresses.len()];
-        let entry = |address| Entry { address, slot: None, failure: None, step: None };
+        let entry =
+            |address| Entry { address, slot: None, failure: None, hindrance: None, step: None };
         let entries = addresses.into_iter().map(entry).collect();
         Self { entries, owners, failed_last: None, is_refused: false }
     }
@@ -100,6 +105,7 @@ impl Directory {
 
     pub(crate) fn connected(&mut self, index: usize) {
         self.entries[index].step = None;
+        self.entries[index].hindrance = None;
         self.is_refused = false;
     }
 
@@ -108,7 +114,7 @@ impl Directory {
     pub(crate) fn failed(&mut self, index: usize, reason: &str, is_refused: bool) {
         let entry = &mut self.entries[index];
         entry.failure = Some(reason.to_owned());
-        entry.step = None;
+        entry.hindrance = entry.step.take().and_then(|(step, _)| step.hindrance());
         self.failed_last = Some(index);
         self.is_refused |= is_refused;
     }
@@ -128,6 +134,14 @@ impl Directory {
             indices.extend(0..self.entries.len());
         }
         Error::NotConnected { reason: self.reasons(&indices) }
+    }
+
+    /// The first address and what hinders it, if the same hinders all addresses.
+    pub(crate) fn hindrance(&self) -> Option<(String, Hindrance)> {
+        let first = self.entries.first()?;
+        let hindrance = first.hindrance()?;
+        let is_common = self.entries.iter().all(|entry| entry.hindrance() == Some(hindrance));
+        is_common.then(|| (first.address.clone(), hindrance))
     }
 
     /// Returns the error for a call that was redirected to a leader with no usable connection.
@@ -156,7 +170,23 @@ impl Directory {
     }
 }
 
+impl Step {
+    /// What is wrong if an attempt gets no further than this step.
+    const fn hindrance(self) -> Option<Hindrance> {
+        match self {
+            Self::Hello => Some(Hindrance::NoHello),
+            Self::Ending(hindrance) => Some(hindrance),
+            Self::Lookup | Self::Other => None,
+        }
+    }
+}
+
 impl Entry {
+    /// The cause behind [`Self::reason`].
+    fn hindrance(&self) -> Option<Hindrance> {
+        if self.stuck().is_some() { self.step?.0.hindrance() } else { self.hindrance }
+    }
+
     /// Describes what the current connection attempt is waiting for, for use in an error message.
     /// If an earlier attempt has failed, that failure usually explains more, so this returns `None`
     /// at least until the current step has taken [`STEP_SLOW`].
@@ -172,10 +202,10 @@ impl Entry {
             (Step::Hello, None) => {
                 Some(format!("no answer yet; {TRY_TLS} (details: {SPEAKS_FIRST}; {CONNECTING})"))
             }
-            (Step::Other, None) => Some(format!("no answer yet; {CONNECTING}")),
+            (Step::Other | Step::Ending(_), None) => Some(format!("no answer yet; {CONNECTING}")),
             // `NO_VERDICT` means that this server has sent a hello before, so don't suggest that it
             // expects TLS.
-            (Step::Hello, Some(NO_VERDICT)) | (Step::Other, Some(_)) => None,
+            (Step::Hello, Some(NO_VERDICT)) | (Step::Other | Step::Ending(_), Some(_)) => None,
             (Step::Hello, Some(_)) => {
                 Some(format!("no answer yet; {TRY_TLS} (details: {SPEAKS_FIRST})"))
             }
