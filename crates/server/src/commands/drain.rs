@@ -15,12 +15,8 @@ const POLL: Duration = Duration::from_millis(50);
 /// Minimum time between two printed progress reports.
 const REPORT_PAUSE: Duration = Duration::from_secs(2);
 
-const BEGUN: &str = "draining: this server, or its whole cluster, will grant no new locks. The \
-    drain continues if you interrupt this command; to end it, run `ticketing-server drain \
-    --cancel`\n";
-const DONE: &str = "drained: no lock is held. The drain ends if a single server restarts, or if \
-                    most nodes of a cluster restart together, so disable their services when you \
-                    stop them\n";
+const CONTINUES: &str = "The drain continues if you interrupt this command; to end it, run \
+                         `ticketing-server drain --cancel`";
 const ENDED: &str = "the drain was cancelled, or the server has restarted, so locks are being \
                      granted again; run this command again to drain";
 
@@ -43,7 +39,14 @@ pub(crate) fn run(
     }
 
     server.change("drain begin\n")?;
-    print(BEGUN)?;
+    let (scope, end) = match server.status()?.value("mode") {
+        Some("cluster") => (
+            "the whole cluster",
+            "most nodes restart together, so disable their services when you stop them",
+        ),
+        _ => ("this server", "the server restarts, so disable its service when you stop it"),
+    };
+    print(&format!("draining: {scope} will grant no new locks. {CONTINUES}\n"))?;
 
     let clock = Clock::start();
     let mut reported = String::new();
@@ -64,6 +67,6 @@ pub(crate) fn run(
         }
     }
 
-    print(DONE)?;
+    print(&format!("drained: no lock is held. The drain ends if {end}\n"))?;
     Ok(ExitCode::SUCCESS)
 }

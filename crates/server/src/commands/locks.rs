@@ -90,13 +90,13 @@ pub(crate) fn run(
         let server = target.choose()?;
         let locks = arguments.read(&server)?;
         if !arguments.watch {
-            print_list(&if arguments.json { locks.json()? } else { locks.table(arguments.wide) })?;
+            print_list(&if arguments.json { locks.json()? } else { arguments.table(&locks) })?;
             warn_of_gaps(&server, arguments.wide);
             return Ok(ExitCode::SUCCESS);
         }
 
         let clear = if stdout().is_terminal() { CLEAR } else { "" };
-        print(&format!("{clear}{}", locks.table(arguments.wide)))?;
+        print(&format!("{clear}{}", arguments.table(&locks)))?;
         warn_of_gaps(&server, arguments.wide);
         sleep(WATCH_PAUSE);
     }
@@ -130,6 +130,16 @@ fn warn_of_gaps(server: &AdminClient, shows_names: bool) {
 impl Arguments {
     fn limit(&self) -> usize {
         self.limit.unwrap_or(if self.watch { WATCH_LIMIT } else { usize::MAX })
+    }
+
+    fn table(&self, locks: &Locks) -> String {
+        match locks {
+            // With a limit of 0, an empty list says nothing about the keys.
+            Locks::Keys(keys) if keys.is_empty() && self.limit() > 0 => {
+                "no matching key is held or waited for\n".into()
+            }
+            _ => locks.table(self.wide),
+        }
     }
 
     fn read(&self, server: &AdminClient) -> Result<Locks, String> {
@@ -198,7 +208,6 @@ impl Locks {
     fn table(&self, is_wide: bool) -> String {
         let one = |key| key_table(std::slice::from_ref(key), is_wide);
         match self {
-            Self::Keys(keys) if keys.is_empty() => "no matching key is held or waited for\n".into(),
             Self::Keys(keys) => key_table(keys, is_wide),
             Self::Queue(key, waiters) if waiters.is_empty() => one(key),
             Self::Queue(key, waiters) => {

@@ -46,14 +46,20 @@ pub(crate) fn run(
     settings: &Settings,
 ) -> Result<ExitCode, Box<dyn std::error::Error>> {
     let target = arguments.url.target(settings)?;
-    let pause = if let Target::One(AdminClient::Local(_)) = target { POLL } else { REMOTE_POLL };
+    let (polled, pause) = match &target {
+        Target::One(AdminClient::Local(socket)) => {
+            (&Target::One(AdminClient::Local(socket.for_polling())), POLL)
+        }
+        remote => (remote, REMOTE_POLL),
+    };
     let clock = Clock::start();
     let seconds = arguments.wait_healthy.or(arguments.wait_ready).unwrap_or(0);
 
     loop {
-        let status = arguments.read(&target);
+        let is_last = clock.now().as_nanos() >= u64::from(seconds) * 1_000_000_000;
+        let status = arguments.read(if is_last { &target } else { polled });
         let is_reached = matches!(status, Ok((_, true)));
-        if is_reached || clock.now().as_nanos() >= u64::from(seconds) * 1_000_000_000 {
+        if is_reached || is_last {
             print(&status?.0)?;
             return Ok(if is_reached { ExitCode::SUCCESS } else { ExitCode::FAILURE });
         }

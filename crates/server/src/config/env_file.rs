@@ -14,7 +14,7 @@ use std::ffi::{OsStr, OsString};
 use std::fs::File;
 use std::io::{ErrorKind, Read};
 use std::path::{Path, PathBuf};
-use ticketing_auth::{excerpt, is_url, visible_path};
+use ticketing_auth::{excerpt, is_url, trimmed_lines, visible_path};
 
 /// The long name of the `--env-file` flag.
 pub(super) const LONG: &str = "env-file";
@@ -99,6 +99,11 @@ impl EnvFiles {
         let Content { assignments, warnings, fault } = env_syntax::parse(&content);
         let message = |(line, text)| format!("{file}, line {line}: {text}");
         self.warnings.extend(warnings.into_iter().take(MESSAGE_COUNT_MAX).map(message));
+        if assignments.is_empty() {
+            let warning = yaml_warning(&content);
+            self.warnings
+                .extend(warning.map(|(line, text)| format!("{file}, line {line}: {text}")));
+        }
 
         for Assignment { line, name, value } in assignments {
             let place = format!("{file}, line {line}");
@@ -204,6 +209,22 @@ impl EnvFiles {
     pub(super) fn warnings(&self) -> &[String] {
         &self.warnings
     }
+}
+
+/// Finds the first line such as `state-dir: data`, which names one of our flags. Returns its number
+/// and a warning without its value.
+fn yaml_warning(content: &[u8]) -> Option<(usize, String)> {
+    let settings = Settings::command();
+    trimmed_lines(content).iter().enumerate().find_map(|(index, line)| {
+        let long = String::from_utf8_lossy(line).split_once(": ")?.0.replace('_', "-");
+        let setting = settings.get_arguments().find(|arg| arg.get_long() == Some(&long))?;
+        let warning = format!(
+            "this file looks like YAML, so it sets nothing; use lines such as {}=VALUE. If the \
+             server is running without a state directory, drain it before you restart it",
+            setting.get_env()?.display()
+        );
+        Some((index + 1, warning))
+    })
 }
 
 /// Compares two values, ignoring whitespace before list items. If a list continues on an indented

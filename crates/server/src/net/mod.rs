@@ -21,5 +21,6 @@ pub use start_error::StartError;
 pub(crate) use transport::credentials::Certificate;
 pub use transport::credentials::{CredentialError, RightsError, TlsError};
 pub use transport::listener::ListenError;
+pub(crate) use transport::occupant::Occupant;
 pub(crate) use transport::reserved::ReservedPorts;
 pub use transport::runtime::runtime;

@@ -25,6 +25,11 @@ pub(crate) fn open_without_waiting(path: &Path) -> io::Result<File> {
     File::options().read(true).custom_flags(libc::O_NONBLOCK).open(path)
 }
 
+/// The user id of the file's owner. Only the Windows counterpart returns `None`.
+pub(crate) fn owner(file: &Metadata) -> Option<u32> {
+    Some(file.uid())
+}
+
 /// Whether `one` and `other` describe the same file, regardless of its path.
 pub(crate) fn is_same(one: &Metadata, other: &Metadata) -> bool {
     (one.dev(), one.ino()) == (other.dev(), other.ino())

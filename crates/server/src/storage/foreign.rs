@@ -19,7 +19,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 use ticketing_engine::cluster::disk::foreign::{
-    lease_time_left, logged_lease_time_left, may_have_been_member,
+    lease_time_left, logged_lease_time_left, may_have_been_member, other_slot,
 };
 use ticketing_engine::cluster::disk::newest_token;
 use ticketing_lock_core::limits::LEASE_SECONDS_MAX;
@@ -118,6 +118,18 @@ impl ForeignLocks {
 /// they can be below those of a single server that ran on a machine before the node moved there.
 pub(crate) fn token_after_single(path: &Path) -> u64 {
     single::recorded_token(path).map_or(0, |token| token.saturating_add(1))
+}
+
+/// The warning for a node whose directory belongs to another slot of its cluster.
+pub(crate) fn other_slot_warning(path: &Path, config: &ClusterConfig) -> Option<String> {
+    let mut files = NodeFiles::unlocked(Names::new(path, &config.fingerprint())).ok()?;
+    let found = other_slot(&mut files, config.slot, memory::left_for_saved_locks_bytes())?;
+    Some(format!(
+        "TICKETING_STATE_DIR: {} belongs to slot {found}, but TICKETING_SLOT is {}; if either is \
+         wrong, stop this node and correct it, before the node joins and overwrites these files",
+        path.display(),
+        config.slot
+    ))
 }
 
 /// The clusters that have a marker in the directory.

@@ -23,6 +23,11 @@ pub fn may_have_been_member(files: &mut impl Files, memory_left: usize) -> bool 
     !Content::read(files, memory_left).is_ok_and(|content| is_unused(&content))
 }
 
+/// The slot that these files belong to, if it is known and differs from `own`.
+pub fn other_slot(files: &mut impl Files, own: u8, memory_left: usize) -> Option<u8> {
+    Content::read(files, memory_left).ok()?.other_slot(own)
+}
+
 const fn is_unused(content: &Content) -> bool {
     match content {
         Content::Marker(Marker { state: MarkerState::Promised { epoch_start, .. }, .. }) => {

@@ -4,3 +4,4 @@ pub(crate) mod connection;
 pub(crate) mod handshake;
 pub(crate) mod logins;
 pub(crate) mod lost;
+mod mismatch;

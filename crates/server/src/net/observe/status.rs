@@ -54,6 +54,8 @@ pub(crate) struct Status {
     disk_fault: Option<String>,
     /// Whether a durable single server has not synced its log since its start.
     is_unsynced: bool,
+    /// Why a new node has not heard from its peers, if its own attempts to connect show that.
+    missing_peers: Option<String>,
     /// Problems with disks and with the links to other nodes.
     faults: Vec<String>,
     /// Status lines about the application or client that holds the most keys, if the lock table was
@@ -105,6 +107,9 @@ impl Status {
                 .map(|node| Differences::of(&node.settings))
                 .unwrap_or_default(),
             is_draining: shared.is_draining(),
+            missing_peers: node
+                .as_ref()
+                .and_then(|node| shared.link_faults.explain(node.waiting.as_ref())),
             node,
             syncs,
             key_count,
@@ -142,7 +147,7 @@ impl Status {
             _ if self.lease_limit == Some(0) || self.disk_fault.is_some() => {
                 Some(DISK_FAULT.to_owned())
             }
-            Some(node) => node.waiting_for(),
+            Some(node) => self.missing_peers.clone().or_else(|| node.waiting_for()),
             None if self.time_to_active.is_zero() => {
                 self.is_unsynced.then(|| "the first sync of TICKETING_STATE_DIR".to_owned())
             }

@@ -6,6 +6,7 @@ use super::limits::{
     REDIAL_PAUSE, SPARE_FRAMES_SIZE_BYTES_MAX,
 };
 use super::{PeerStream, Peers, route};
+use crate::net::shared::link_faults::LinkFault;
 use crate::os::tcp;
 use bytes::Buf;
 use socket2::{SockRef, TcpKeepalive};
@@ -26,7 +27,7 @@ pub(super) async fn maintain_link(peers: Arc<Peers>, slot: u8) {
             Ok((stream, process)) => {
                 info!(slot, "connected to peer");
                 last_refusal.clear();
-                peers.shared.link_faults.set(slot, None);
+                peers.shared.link_faults.set(slot, Ok(()));
                 peers.shared.cluster(|engine, _| engine.set_link(slot, Some(process)));
 
                 let error = run_link(&peers, slot, stream).await;
@@ -37,11 +38,15 @@ pub(super) async fn maintain_link(peers: Arc<Peers>, slot: u8) {
                 });
             }
             Err(refusal) => {
+                let kind = refusal.kind();
                 let refusal = refusal.to_string();
                 if refusal != last_refusal {
                     let address = peers.config.peer_address(slot);
                     warn!(slot, address, "cannot connect to peer: {refusal}");
-                    peers.shared.link_faults.set(slot, Some(&refusal));
+                    peers
+                        .shared
+                        .link_faults
+                        .set(slot, Err(LinkFault { kind, reason: refusal.clone() }));
                     last_refusal = refusal;
                 }
             }

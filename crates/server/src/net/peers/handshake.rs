@@ -1,6 +1,7 @@
 //! Both sides of the handshake between nodes. See "Handshake" in the cluster protocol.
 
 use super::{PeerStream, Peers};
+use crate::net::shared::link_faults::LinkFaultKind;
 use crate::net::transport::peer_tls::certificate_fault;
 use ring::rand::{SecureRandom, SystemRandom};
 use std::fmt;
@@ -28,6 +29,20 @@ pub(super) enum Refusal {
     Proof,
     /// The acceptor refused the connection.
     Verdict(Verdict),
+}
+
+impl Refusal {
+    pub(super) fn kind(&self) -> LinkFaultKind {
+        match self {
+            Self::Io(error) => match error.kind() {
+                io::ErrorKind::ConnectionRefused => LinkFaultKind::Refused,
+                io::ErrorKind::HostUnreachable | io::ErrorKind::TimedOut => LinkFaultKind::Silent,
+                _ => LinkFaultKind::Other,
+            },
+            Self::Verdict(Verdict::Identity) => LinkFaultKind::Identity,
+            _ => LinkFaultKind::Other,
+        }
+    }
 }
 
 impl From<io::Error> for Refusal {

@@ -149,7 +149,8 @@ async fn report(peers: Arc<Peers>) {
             step_downs = status.step_downs;
             cut_off.update(&status, peers.shared.now());
 
-            let current = (level(&status), describe(&status));
+            let explained = peers.shared.link_faults.explain(status.waiting.as_ref());
+            let current = (level(&status), explained.unwrap_or_else(|| describe(&status)));
             if last != current {
                 match current.0 {
                     Level::ERROR => error!("{}", current.1),

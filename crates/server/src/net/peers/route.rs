@@ -91,7 +91,12 @@ fn summary(mut failures: Vec<(SocketAddr, io::Error)>) -> io::Error {
     match failures.len() {
         0 => io::Error::other("the DNS lookup returned no addresses"),
         1 => failures.remove(0).1,
-        _ => io::Error::other(failures.iter().map(named).collect::<Vec<_>>().join("; ")),
+        _ => {
+            let kind = failures[0].1.kind();
+            let is_common = failures.iter().all(|(_, error)| error.kind() == kind);
+            let text = failures.iter().map(named).collect::<Vec<_>>().join("; ");
+            io::Error::new(if is_common { kind } else { ErrorKind::Other }, text)
+        }
     }
 }
 

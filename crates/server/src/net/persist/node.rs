@@ -6,7 +6,7 @@ use crate::limits::{HAND_OVER_PAUSE, SAVE_TIME_MAX};
 use crate::net::shared::Shared;
 use crate::os::memory;
 use crate::storage::directory::StateError;
-use crate::storage::foreign::{ForeignLocks, token_after_single};
+use crate::storage::foreign::{ForeignLocks, other_slot_warning, token_after_single};
 use crate::storage::node_files::{Names, NodeFiles};
 use std::path::Path;
 use std::sync::Arc;
@@ -46,7 +46,10 @@ pub(crate) fn restart(
         startup.wait_for_foreign_leases(now.after(foreign.time_left));
     }
     match startup.finding {
-        Finding::Damaged(_) | Finding::OtherSlot(_) => warn!("{}", startup.finding),
+        Finding::Damaged(_) => warn!("{}", startup.finding),
+        finding @ Finding::OtherSlot(_) => {
+            warn!("{}", other_slot_warning(path, config).unwrap_or_else(|| finding.to_string()));
+        }
         Finding::NoLog | Finding::Resumed { .. } => info!("{}", startup.finding),
     }
     Ok((Node::restart(settings, startup, now), store))

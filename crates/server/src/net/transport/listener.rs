@@ -1,5 +1,6 @@
 //! Listening sockets.
 
+use super::occupant::Occupant;
 use super::unauthenticated::UnauthenticatedConnections;
 use crate::limits::{
     ACCEPT_COUNT_PER_TURN_MAX, ACCEPT_PAUSE, ACCEPT_PAUSE_AFTER_ABORT, CROWD_CHECK_PAUSE,
@@ -10,19 +11,47 @@ use socket2::{Domain, Protocol, SockRef, Socket, Type};
 use std::io;
 use std::net::SocketAddr;
 use std::sync::Arc;
+use ticketing_wire_codec::Mode;
 use tokio::net::{TcpListener, TcpStream};
 use tracing::warn;
 
 /// An address that the server cannot listen on.
 #[derive(Debug, thiserror::Error)]
-#[error("{setting}: {address}: {error}; {}", self.remedy())]
+#[error("{setting}: {address}: {error}; {}", self.occupied.unwrap_or(self.remedy()))]
 pub struct ListenError {
     setting: &'static str,
     address: SocketAddr,
     error: io::Error,
+    /// The remedy, if it is known who is using the address.
+    occupied: Option<&'static str>,
 }
 
 impl ListenError {
+    const fn new(address: SocketAddr, error: io::Error) -> Self {
+        Self { setting: "TICKETING_LISTEN", address, error, occupied: None }
+    }
+
+    /// Looks for a Ticketing server at a client address that is in use. `is_node` says whether the
+    /// server that wanted the address belongs to a cluster.
+    pub(crate) fn with_occupant(self, is_node: bool) -> Self {
+        let occupied = match (self.is_in_use().then(|| Occupant::of(self.address)), is_node) {
+            (Some(Occupant::Server(Mode::Single)), true) => Some(
+                "a single Ticketing server is already running there; if this cluster replaces it, \
+                 drain and stop that server first",
+            ),
+            (Some(Occupant::Server(Mode::Cluster { .. })), true) => Some(
+                "a cluster node is already running there; to restart that node, stop it first. \
+                 Another node needs the port of its own slot",
+            ),
+            (Some(Occupant::Server(_)), false) => Some(
+                "a Ticketing server is already running there; use that one, because a second \
+                 server would not share its locks",
+            ),
+            _ => None,
+        };
+        Self { occupied, ..self }
+    }
+
     fn remedy(&self) -> &'static str {
         match self.error.kind() {
             io::ErrorKind::AddrInUse => {
@@ -57,7 +86,7 @@ impl ListenError {
 /// # Errors
 /// If the address cannot be used. The message names it and says what to do.
 pub(crate) fn bind(address: SocketAddr) -> Result<TcpListener, ListenError> {
-    try_bind(address).map_err(|error| ListenError { setting: "TICKETING_LISTEN", address, error })
+    try_bind(address).map_err(|error| ListenError::new(address, error))
 }
 
 /// Checks that the address can be bound, without listening on it.
@@ -66,7 +95,7 @@ pub(crate) fn bind(address: SocketAddr) -> Result<TcpListener, ListenError> {
 /// If binding fails. The message says what to do.
 pub(crate) fn check(address: SocketAddr) -> Result<(), ListenError> {
     let bound = bound_socket(address);
-    bound.map(drop).map_err(|error| ListenError { setting: "TICKETING_LISTEN", address, error })
+    bound.map(drop).map_err(|error| ListenError::new(address, error))
 }
 
 /// Whether two addresses conflict, so that a server can't listen on both.

@@ -41,3 +41,8 @@ pub(crate) fn open_without_waiting(path: &Path) -> io::Result<File> {
 pub(crate) fn is_same(_: &Metadata, _: &Metadata) -> bool {
     false
 }
+
+/// Windows has no user ids.
+pub(crate) fn owner(_: &Metadata) -> Option<u32> {
+    None
+}

@@ -20,6 +20,13 @@ fn commands_find_a_server_by_its_address() {
     let by_flag = run(&["status", "--listen", &listen], &[("TMPDIR", home.to_owned())]);
     assert!(by_flag.status.success(), "{}", by_flag.errors);
 
+    // Another user has another directory for sockets, but can see that the server is running.
+    let elsewhere = [("TMPDIR", format!("{home}/elsewhere"))];
+    for flags in [&[][..], &["--wait-ready", "1"]] {
+        let errors = run(&[&["status", "--listen", &listen], flags].concat(), &elsewhere).errors;
+        assert!(errors.contains(&format!("a server is running on {listen}, but")), "{errors}");
+    }
+
     // The commands do not take one server for another one with the same port.
     let other = format!("127.0.0.2:{port}");
     let other_status = || run(&["status", "--listen", &other], &[("TMPDIR", home.to_owned())]);
@@ -29,7 +36,8 @@ fn commands_find_a_server_by_its_address() {
     assert!(!other_status().status.success());
     assert!(status().status.success(), "{}", status().errors);
     server.stop();
-    assert!(status().errors.contains(&format!("/{port}: ")), "{}", status().errors);
+    let nobody = format!("nothing is listening on {listen}");
+    assert!(status().errors.contains(&nobody), "{}", status().errors);
 
     // Another user could have made such a directory.
     let directory = std::fs::read_dir(home).expect("ours").next().expect("one").expect("ours");

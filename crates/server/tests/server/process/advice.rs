@@ -2,6 +2,7 @@
 
 use super::rig::{Server, fail, run};
 use std::fs;
+use std::net::TcpListener;
 
 /// Checks that the text has these parts, in this order.
 #[track_caller]
@@ -27,7 +28,7 @@ fn no_advice_about_a_state_directory_leads_to_an_empty_start() {
     assert_steps(&new.output, &["no record", "stop the server", "mount", "282 s"]);
 
     fs::write(&file, "").expect("written");
-    assert_steps(&start(&file).errors, &["path", "mounted", "permissions", "keep the files"]);
+    assert_steps(&start(&file).errors, &["not a directory", "path", "mounted"]);
 
     let _running = Server::start(&["--state-dir", &state]);
     assert_steps(&start(&state).errors, &["stop that server first", "only for", "two holders"]);
@@ -53,19 +54,51 @@ fn nobody_is_told_to_remove_the_key_of_a_ca() {
 }
 
 #[test]
-fn a_second_or_restarted_server_says_that_it_lacks_the_earlier_locks() {
-    let log = tempfile::NamedTempFile::new().expect("a file");
-    let server = Server::start_logging(&[], log.reopen().expect("ours"));
-
+fn a_second_server_says_whether_it_has_found_the_first() {
+    let server = Server::start(&[]);
     let second = fail(&[("TICKETING_LISTEN", &server.address().to_string())]);
-    assert_steps(
-        &second.errors,
-        &["drain and stop", "one cluster node", "do not share locks", "different port"],
-    );
+    assert_steps(&second.errors, &["already running", "use that one", "not share its locks"]);
 
-    server.stop();
-    let log = fs::read_to_string(log).expect("text");
-    assert_steps(&log, &["without a state directory", "stop", "282 s"]);
+    // This could be a server with TLS.
+    let silent = TcpListener::bind("127.0.0.1:0").expect("a free port");
+    let second = fail(&[("TICKETING_LISTEN", &silent.local_addr().expect("bound").to_string())]);
+    let steps = ["drain and stop", "one cluster node", "do not share locks", "different port"];
+    assert_steps(&second.errors, &steps);
+}
+
+#[test]
+fn words_from_other_tools_get_a_tip_instead_of_a_guess() {
+    for (words, tip) in [
+        (&["start"][..], "without a subcommand"),
+        (&["lock", "k"], "the `ticketing` program"),
+        (&["--data-dir", "data"], "--state-dir PATH"),
+        (&["--requirepass=secret"], "--token-file PATH"),
+        (&["status", "-o", "json"], "--json"),
+    ] {
+        let ended = run(words, &[]);
+        assert_eq!(ended.status.code(), Some(78));
+        assert!(ended.errors.contains(tip), "{}", ended.errors);
+        assert!(!ended.errors.contains("similar") && !ended.errors.contains("secret"));
+    }
+}
+
+#[test]
+fn a_yaml_file_gets_one_warning_without_its_values() {
+    let file = tempfile::NamedTempFile::new().expect("a file");
+    let path = file.path().display().to_string();
+    let check = |content: &str| {
+        fs::write(&path, content).expect("written");
+        let checked = run(&["--env-file", &path, "--listen", "127.0.0.1:0", "check"], &[]);
+        assert!(checked.status.success(), "{}", checked.errors);
+        checked.errors
+    };
+
+    let errors = check("---\nname: ours\nstate-dir: secret\ndurable: true\n");
+    assert_steps(&errors, &["line 3", "YAML", "TICKETING_STATE_DIR=VALUE", "drain"]);
+    assert!(errors.matches("YAML").count() == 1 && !errors.contains("secret"), "{errors}");
+    for content in ["name: ours\n", "LOG: debug\n", "log: debug\nTICKETING_MAX_KEYS=5\n"] {
+        assert!(!check(content).contains("YAML"), "{content}");
+    }
 }
 
 #[test]

@@ -88,7 +88,7 @@ fn it_stops_grants_and_ends_with_the_last_lock_while_renewals_and_releases_go_on
         drain.waits_for("waiting for 1 lock\n");
         holder.send(&release(4, token, "nightly"));
         assert_eq!(holder.receive(), Reply::Released { request_id: id(4) });
-        let done = "drained: no lock is held. The drain ends if a single server restarts";
+        let done = "drained: no lock is held. The drain ends if the server restarts";
         drain.ends_with(0, done);
 
         server.stop();

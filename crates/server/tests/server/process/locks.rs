@@ -283,8 +283,20 @@ fn no_output_has_the_control_or_bidi_characters_of_a_key() {
 fn a_failed_release_keeps_the_key_out_of_the_command_that_it_suggests() {
     let rig = Rig::new();
     for key in ["cart?a=1&b>2", "it's-$HOME", "--watch"] {
-        let errors = rig.run(&["release", "--token", "1", "--", key]).errors;
+        let release = || rig.run(&["release", "--token", "1", "--", key]).errors;
+        assert!(release().ends_with(&format!("{key} is not held, so nothing was released\n")));
+
+        rig.client().take(1, key, 60);
+        let errors = release();
         assert!(errors.contains(&format!("the key {key} is not held")), "{errors}");
         assert_eq!(errors.split('`').nth(1), Some("ticketing-server locks KEY"));
     }
+}
+
+#[test]
+fn a_limit_of_0_does_not_claim_that_no_key_is_held() {
+    let rig = Rig::new();
+    rig.client().take(1, "k", 60);
+    let listed = rig.run(&["locks", "--limit", "0"]).output;
+    assert!(listed.starts_with("KEY ") && listed.lines().count() == 1, "{listed}");
 }

@@ -208,25 +208,25 @@ async fn release(
     }
 
     let number = token.get();
+    let current_token = || {
+        shared.read_locks(|table, _, now| Some(table.key_state(key.as_bytes(), now)?.holder?.token))
+    };
     let Some(holder) = shared.free(key.as_bytes(), token) else {
+        if current_token().is_none() {
+            return Err(format!("the key {key} is not held, so nothing was released"));
+        }
         // The suggested command says `KEY` instead of the real key, because clients choose keys and
         // no quoting is safe in every shell.
         return Err(format!(
-            "the key {key} is not held with token {number}, so nothing was released; it may \
-             already be free. If `ticketing-server locks KEY` shows a holder, stop that holder \
-             before you release its lock, or it will keep working alongside the next one"
+            "the key {key} is not held with token {number}, so nothing was released; \
+             `ticketing-server locks KEY` shows its holder. Stop that holder before you release \
+             its lock, or it will keep working alongside the next one"
         ));
     };
     operator.log_release(key, number, &holder);
 
-    let is_held = || {
-        shared.read_locks(|table, _, now| {
-            let holder = table.key_state(key.as_bytes(), now).and_then(|state| state.holder);
-            holder.is_some_and(|holder| holder.token == number)
-        })
-    };
     let ended = async {
-        while is_held() {
+        while current_token() == Some(number) {
             sleep(ADMIN_POLL_PAUSE).await;
         }
     };

@@ -193,6 +193,7 @@ mod tests {
             "each node has its own",
             &["admin_socket", "http_listen", "listen", "peer_listen", "slot"],
         ),
+        ("only a single server uses it", &["on_missing_state"]),
         ("they suit the machine", &["log", "log_format", "memory_limit", "threads"]),
         ("nodes may reach each other by different addresses", &["cluster_slots"]),
         (

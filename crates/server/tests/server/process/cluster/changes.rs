@@ -37,7 +37,7 @@ fn a_drain_begun_on_a_follower_outlasts_its_leader_and_leaves_directories_withou
     assert_eq!(answer(&mut client), Reply::Released { request_id: id(2) });
     drain.waits_for(&format!("waiting for confirmation from slot {first};"));
     cluster.start_with_directory(first);
-    drain.ends_with(0, "drained");
+    drain.ends_with(0, "drained: no lock is held. The drain ends if most nodes restart");
     assert_eq!(cluster.status(first).expect("it answers").value("draining"), Some("true"));
 
     cluster.stop_all();

@@ -1,6 +1,7 @@
 //! Nodes that resume from their state directories.
 
 use super::rig::{Cluster, NODE_COUNT};
+use crate::process::rig::run;
 use std::fs;
 
 #[test]
@@ -54,10 +55,32 @@ fn nodes_with_swapped_directories_keep_the_locks_and_say_what_to_do() {
 }
 
 #[test]
-fn a_node_that_could_start_a_cluster_without_its_locks_says_how_long_to_stop() {
+fn a_directory_of_another_slot_or_kind_of_server_is_named() {
+    let mut cluster = Cluster::with_directories();
+    cluster.stop_all();
+    let other = cluster.directory(1).display().to_string();
+
+    let checked = run(&["--state-dir", &other, "check"], &cluster.settings(0));
+    assert!(checked.status.success(), "{}", checked.errors);
+    assert!(checked.errors.contains("belongs to slot 1, but TICKETING_SLOT is 0"));
+
+    let single = run(&["--state-dir", &other, "--listen", "127.0.0.1:0", "check"], &[]);
+    assert!(single.output.contains("has a cluster node's files"), "{}", single.output);
+
+    cluster.start(0, &[("TICKETING_STATE_DIR", &other)]);
+    cluster.wait_for_log(0, &["belongs to slot 1, but TICKETING_SLOT is 0"]);
+}
+
+#[test]
+fn a_new_node_says_why_it_has_not_heard_from_the_others() {
     let mut cluster = Cluster::new();
     cluster.start(0, &[]);
-    cluster.wait_for_log(0, &["without a state directory", "all stopped for 282 s"]);
+    cluster.waits_for(0, &["slots 1 and 2 yet: nothing is listening"]);
+
+    let other_identity = Cluster::new().settings(1);
+    let id = other_identity.iter().find(|(name, _)| *name == "TICKETING_CLUSTER_ID");
+    cluster.start(1, &[("TICKETING_CLUSTER_ID", &id.expect("a setting").1)]);
+    cluster.waits_for(0, &["slot 1: the cluster identity", "slot 2: nothing is listening"]);
 }
 
 #[test]
