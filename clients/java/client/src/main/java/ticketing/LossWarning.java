@@ -19,7 +19,7 @@ final class LossWarning {
                 + "another client may have acquired it while the work was running";
         try {
             System.getLogger("ticketing").log(System.Logger.Level.WARNING, warning);
-        } catch (RuntimeException expected) {
+        } catch (RuntimeException | LinkageError expected) {
             // The work is done, so a faulty log handler must not make the block fail.
         }
     }

@@ -5,6 +5,7 @@ import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
+import java.lang.reflect.Modifier;
 import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.atomic.AtomicInteger;
@@ -75,6 +76,31 @@ class LostLockTest {
         });
 
         assertEquals(List.of(), warnings);
+    }
+
+    @Test
+    void aLeaseThatRunsOutDuringTheReleaseIsSilent() throws Exception {
+        List<String> warnings = warnings("N", broker -> {
+            Ticket ticket = broker.acquire(KEY, AcquireOptions.of(Duration.ofSeconds(5), Duration.ofSeconds(3)));
+            // Kotlin's withLock takes these steps, so the test can let the lease end before the last one.
+            Runnable warnIfLost = Losses.check(ticket);
+            assertEquals(ReleaseOutcome.NOT_HELD, ticket.release());
+            ScriptedServer.until(() -> ticket.remaining().isZero(), "the end of the lease");
+            warnIfLost.run();
+        });
+
+        assertEquals(List.of(), warnings);
+    }
+
+    @Test
+    void aLogHandlerWithAMissingClassDoesNotFailTheBlock() throws Exception {
+        List<String> warnings = warnings("N", broker -> broker.acquire(KEY + WarningLog.UNLINKED, TIMES).close());
+        assertEquals(1, warnings.size());
+    }
+
+    @Test
+    void theCheckIsStaticSoThatMockkCannotInterceptIt() throws Exception {
+        assertTrue(Modifier.isStatic(Ticket.class.getDeclaredMethod("lossCheck", Ticket.class).getModifiers()));
     }
 
     @Test
