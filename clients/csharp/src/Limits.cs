@@ -130,6 +130,9 @@ namespace Ticketing
         /// <summary>The minimum time between a broker's warnings about long waits, or about lost locks.</summary>
         internal static readonly TimeSpan WarningPause = TimeSpan.FromSeconds(60);
 
+        /// <summary>How long the end of a block waits for the warning about a lost lock to be written.</summary>
+        internal static readonly TimeSpan WarningWriteMax = TimeSpan.FromSeconds(1);
+
         /// <summary>How long an acquire with wait 0 may search for a server.</summary>
         internal static readonly TimeSpan Immediate = TimeSpan.FromSeconds(5);
 

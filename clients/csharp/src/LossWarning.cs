@@ -11,7 +11,8 @@ namespace Ticketing
 
         /// <summary>
         /// Writes the warning, unless the broker has done so recently. Writing may block, so it gets its own thread. Await the task,
-        /// or a program that exits right after the block could lose the warning.
+        /// or a program that exits right after the block could lose the warning. The task ends after
+        /// <see cref="Limits.WarningWriteMax"/> at the latest, because standard error may be a full pipe.
         /// </summary>
         internal async Task Write(byte[][] keys, ulong token)
         {
@@ -24,7 +25,13 @@ namespace Ticketing
                 + "when it was released; another client may have acquired it while the work was running";
             try
             {
-                await OwnThread.Run("warn", () => Console.Error.WriteLine(line));
+                var overdue = new TaskCompletionSource<bool>();
+                using var alarm = new Alarm(() => overdue.SetResult(true));
+                alarm.Set(Limits.WarningWriteMax);
+
+                Task written = OwnThread.Run("warn", () => Console.Error.WriteLine(line));
+                Releaser.IgnoreFailure(written);
+                await Task.WhenAny(written, overdue.Task);
             }
             catch (Exception)
             {

@@ -59,7 +59,7 @@ namespace Ticketing.Tests
             Assert.That(await Warnings("N", broker => Fails(ErrorCode.LeaseEnded, () => broker.WithLockAsync(Key, Short, Outlast))), Is.Empty);
 
         [Test]
-        public async Task AwaitUsingWarnsAfterItsLeaseHasExpired()
+        public async Task AwaitUsingIsSilentAfterItsLeaseHasExpired()
         {
             string[] warnings = await Warnings("N", async broker =>
             {
@@ -67,7 +67,23 @@ namespace Ticketing.Tests
                 await Outlast(ticket);
             });
 
-            Assert.That(warnings, Has.Length.EqualTo(1));
+            Assert.That(warnings, Is.Empty);
+        }
+
+        [Test]
+        public async Task ALeaseThatRunsOutDuringTheReleaseIsSilent()
+        {
+            Ticket? held = null;
+            Task Work(Ticket ticket)
+            {
+                held = ticket;
+                return Task.CompletedTask;
+            }
+
+            // The server refuses every attempt until the lease has ended.
+            string[] warnings = await Warnings("N", broker => broker.WithLockAsync(Key, Short, Work), () => held!.Remaining > TimeSpan.Zero);
+
+            Assert.That(warnings, Is.Empty);
         }
 
         [Test]
@@ -81,14 +97,12 @@ namespace Ticketing.Tests
                 try
                 {
                     await ScriptedServer.Until(() => writer.IsCalled, "the warning");
-                    await EmptyBlock(broker).WaitAsync(TimeSpan.FromSeconds(30));
+                    await Task.WhenAll(block, EmptyBlock(broker)).WaitAsync(TimeSpan.FromSeconds(10));
                 }
                 finally
                 {
                     writer.End.SetResult(true);
                 }
-
-                await block;
             });
         }
 
@@ -109,9 +123,10 @@ namespace Ticketing.Tests
 
         /// <summary>
         /// Returns the warnings that a program causes. <paramref name="answers"/> has the server's answers to the releases, of which
-        /// the last one repeats: E is NotActive, x closes the connection, and - is no answer.
+        /// the last one repeats: E is NotActive, x closes the connection, and - is no answer. While <paramref name="isDown"/>
+        /// returns true, the answer is E instead.
         /// </summary>
-        private async Task<string[]> Warnings(string answers, Func<Broker, Task> program)
+        private async Task<string[]> Warnings(string answers, Func<Broker, Task> program, Func<bool>? isDown = null)
         {
             int releases = 0;
             Action<Received> grant = ScriptedServer.GrantAll();
@@ -123,7 +138,7 @@ namespace Ticketing.Tests
                     return;
                 }
 
-                char answer = answers[Math.Min(Interlocked.Increment(ref releases), answers.Length) - 1];
+                char answer = isDown?.Invoke() == true ? 'E' : answers[Math.Min(Interlocked.Increment(ref releases), answers.Length) - 1];
                 if (answer == 'x')
                 {
                     request.Peer.Close();
