@@ -92,6 +92,11 @@ class FullStderrTest < Minitest::Test
     assert_only_the_warning_waits("#{HANDLER}; #{COLLECT}", "was garbage-collected")
   end
 
+  def test_an_override_of_kernel_warn_gets_the_warning
+    override = 'module Kernel; def warn(text, **) = $stderr.puts("captured " + text); end'
+    assert_only_the_warning_waits("#{override}; #{format(FAIL, 1)}", "captured ticketing: a callback failed")
+  end
+
   def test_a_warning_that_fills_the_pipe_stops_no_other_thread
     assert_only_the_warning_waits(format(FAIL, LONG_MESSAGE_BYTES), "ticketing: a callback failed")
   end
