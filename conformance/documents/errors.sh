@@ -114,6 +114,23 @@ fails_after_one_sale "not granted" "$@"
 touch enough
 wait "$holder"
 
+# TERM: the script's wrapper must allow a clean-up that outlasts the grace of 1 s, and the loop must then end.
+if [[ $source == *.sh ]]; then
+  cat >record-sale <<'END'
+#!/bin/sh
+trap 'sleep 2; echo "cleaned up"; exit 75' TERM
+echo "sold"
+while :; do sleep 0.05; done
+END
+  start_program "$@"
+  until_seen grep "^sold" said
+  kill -TERM "$(grep -ls "^PPid:\s*$program$" /proc/[0-9]*/status | cut -d / -f 3)"
+  if wait "$program" || [ "$(grep -c "^sold" said)" != 1 ] || ! grep -q "^cleaned up" said; then
+    echo "the program did not clean up and stop after TERM; its output: $(cat said)"
+    exit 1
+  fi
+fi
+
 # Overrun: the work outlasts its lease. In Go, the program itself has to notice that.
 if [[ $source == *.go ]]; then
   mv original "$source"
