@@ -85,7 +85,7 @@ impl Failure {
     }
 
     /// Appends the key names to `problem`, which must end with the words "the key".
-    fn naming(code: Code, problem: impl Display, keys: &[String]) -> Self {
+    pub(crate) fn naming(code: Code, problem: impl Display, keys: &[String]) -> Self {
         let keys = quoted(keys);
         let plural = if keys.len() == 1 { "" } else { "s" };
         Self::new(code, format_args!("{problem}{plural} {}", keys.join(", ")))

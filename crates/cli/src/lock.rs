@@ -24,8 +24,8 @@ use tokio::time::Instant;
 const WAIT_MIN: Duration = Duration::from_secs(1);
 const TOO_LATE: &str = "the lock was granted with too little of its lease left, so the command was \
                         not run; try again, or use a shorter --budget";
-const NESTED: &str = "; this call is inside another `ticketing lock`, so if that one holds the \
-                      same key, waiting longer cannot help: remove the inner call";
+const NESTED: &str = "the lock was not granted within the wait; this call is inside another \
+                      `ticketing lock`, so waiting longer cannot help if that one holds the key";
 
 /// The locks that were granted.
 #[derive(Default)]
@@ -133,11 +133,10 @@ impl Held {
             Err(Error::Timeout) if minimum_hold.is_some() => {
                 return Err(Failure::new(skipped, "skipped: another run holds the lock"));
             }
-            Err(Error::Timeout) => {
-                let mut failure = Failure::of_timeout(skipped, &lock.keys());
-                failure.problem.extend(env::var_os(FENCING_TOKEN_VARIABLE).map(|_| NESTED));
-                return Err(failure);
+            Err(Error::Timeout) if env::var_os(FENCING_TOKEN_VARIABLE).is_some() => {
+                return Err(Failure::naming(skipped, NESTED, &lock.keys()));
             }
+            Err(Error::Timeout) => return Err(Failure::of_timeout(skipped, &lock.keys())),
             Err(Error::Busy) => return Err(Failure::of_busy(&lock.keys())),
             Err(Error::Rejected(ErrorCode::BadKey)) => {
                 return Err(Failure::of_rights(&lock.keys()));
