@@ -24,8 +24,9 @@ use tokio::time::Instant;
 const WAIT_MIN: Duration = Duration::from_secs(1);
 const TOO_LATE: &str = "the lock was granted with too little of its lease left, so the command was \
                         not run; try again, or use a shorter --budget";
-const NESTED: &str = "the lock was not granted within the wait; this call is inside another \
-                      `ticketing lock`, so waiting longer cannot help if that one holds the key";
+const NESTED: &str = "the lock was not granted within the wait. If the `ticketing lock` around \
+                      this call has the same key, waiting longer cannot help, so remove one of \
+                      them; ticketing-server locks shows who holds the key";
 
 /// The locks that were granted.
 #[derive(Default)]

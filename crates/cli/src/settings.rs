@@ -272,15 +272,20 @@ impl Settings {
                 "connect with a ticketing:// URL",
                 "leave out --tls and --tls-ca (TICKETING_TLS, TICKETING_TLS_CA)",
             ),
+            Hindrance::UnknownIssuer if self.has_ca() => return self.explain(error),
             Hindrance::UnknownIssuer => (
                 "has a certificate from a CA that is not trusted, or lacks an intermediate \
                  certificate; to trust its CA",
                 "put ca=PATH in the URL",
-                "use --tls-ca PATH",
+                "use --tls-ca PATH instead of --tls",
             ),
         };
         let remedy = if self.url.is_some() { with_url } else { with_flags };
         Error::NotConnected { reason: format!("{address} {problem}, {remedy}") }.into()
+    }
+
+    fn has_ca(&self) -> bool {
+        self.tls_ca.is_some() || self.url.as_deref().is_some_and(|url| url_paths(url).1.is_some())
     }
 
     fn is_cluster(&self) -> bool {

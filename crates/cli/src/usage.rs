@@ -64,7 +64,16 @@ pub(crate) fn explain(mut error: clap::Error) -> String {
         set_tip(&mut error, tip);
     }
     if lacks_separator(&error) {
-        set_tip(&mut error, "put '--' before the command, as in 'ticketing lock KEY -- ./job.sh'");
+        // A flag that comes later may belong to the command.
+        let unknown = error.get(ContextKind::InvalidArg).map(ToString::to_string);
+        let is_early =
+            std::env::args_os().skip(2).take(2).any(|word| word.to_str() == unknown.as_deref());
+        let separator = "put '--' before the command, as in 'ticketing lock KEY -- ./job.sh'";
+        let tips = habit(&error).filter(|_| is_early).into_iter().chain([separator]);
+        error.insert(
+            ContextKind::Suggested,
+            ContextValue::StyledStrs(tips.map(Into::into).collect()),
+        );
     }
     // clap quotes invalid values verbatim, so escape and shorten them.
     for kind in [ContextKind::InvalidArg, ContextKind::InvalidSubcommand, ContextKind::InvalidValue]

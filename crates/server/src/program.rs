@@ -235,7 +235,13 @@ async fn serve(settings: &Settings) -> Result<ExitCode, Box<dyn std::error::Erro
     let mut stop = signals.listen_for_stops().map_err(fault)?;
     let early_stop = signals.listen_for_stops().map_err(fault)?;
 
-    let server = report_delay(early_stop, || Server::bind(settings))?;
+    let bound = report_delay(early_stop, || Server::bind(settings));
+    let server = bound.map_err(|error| match error {
+        StartError::Listen(error) => {
+            StartError::Listen(error.with_occupant(settings.cluster_id.is_some()))
+        }
+        other => other,
+    })?;
     let Signals { mut reload } = signals;
     let read_again = server.reload();
     tokio::spawn(async move {

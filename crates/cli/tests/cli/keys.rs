@@ -34,6 +34,7 @@ async fn flags_from_other_tools_get_a_tip_instead_of_a_guess() {
     let server = Server::start(grant).await;
     for (line, tip) in [
         ("lock -n k -- true", "'--wait 0s'"),
+        ("lock -n k true", "'--wait 0s'"),
         ("lock -w 5 k -- true", "'--wait 30s'"),
         ("lock k --ttl 5 -- true", "'--lease 60s'"),
         ("lock k --password secret -- true", "TICKETING_TOKEN"),

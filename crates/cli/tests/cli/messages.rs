@@ -75,8 +75,8 @@ async fn a_nested_call_times_out() {
     let server =
         Server::start(|request| Act::Reply(Reply::TimedOut { request_id: request.id })).await;
     let inside = failure(server.address, &[], &[("TICKETING_FENCING_TOKEN", "7")]).await;
-    assert!(inside.starts_with("75: ") && inside.contains("inside another"), "{inside}");
-    assert!(!failure(server.address, &[], &[]).await.contains("inside another"));
+    assert!(inside.starts_with("75: ") && inside.contains("around this call"), "{inside}");
+    assert!(!failure(server.address, &[], &[]).await.contains("around this call"));
 }
 
 #[tokio::test]
@@ -192,11 +192,13 @@ async fn the_tls_handshake_fails() {
             "accepted the connection, but sent nothing; if it is the client port of a server with \
              TLS, add --tls-ca PATH or --tls system"
         ),
-        hindered(
+        unreachable(
             right,
             &with_theirs,
-            "has a certificate from a CA that is not trusted, or lacks an intermediate \
-             certificate; to trust its CA, use --tls-ca PATH"
+            "TLS: invalid peer certificate: UnknownIssuer; the server's certificate is not signed \
+             by a trusted CA; add its CA to this client's CA file (ca= in the URL, or \
+             TICKETING_TLS_CA instead of TICKETING_TLS) and restart the client, or add \
+             any missing intermediate certificate on the server"
         ),
         unreachable(
             misnamed,
@@ -212,6 +214,18 @@ async fn the_tls_handshake_fails() {
              client's CA file, or issue a server certificate with basicConstraints=CA:FALSE"
         ),
     );
+
+    let system = [("SSL_CERT_FILE", with_theirs[1]), ("SSL_CERT_DIR", "")];
+    let untrusted = "69: ticketing: no server could be reached: ADDRESS has a certificate from a \
+                     CA that is not trusted, or lacks an intermediate certificate; to trust its \
+                     CA, use --tls-ca PATH instead of --tls";
+    fails(right, &["--tls", "system"], &system, untrusted).await;
+
+    let empty = [("SSL_CERT_FILE", "/dev/null"), ("SSL_CERT_DIR", "")];
+    let none = "64: ticketing: TLS: the operating system has no CA certificates; install them or \
+                use a CA file";
+    fails(right, &["--tls", "system"], &empty, none).await;
+
     let missing = "64: ticketing: TLS CA file /no/such.pem: No such file or directory \
                    (os error 2); use a PEM file with CA certificates";
     fails(right, &["--tls-ca", "/no/such.pem"], &[], missing).await;

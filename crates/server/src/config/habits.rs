@@ -3,7 +3,10 @@
 use clap::error::{ContextKind, ContextValue, ErrorKind};
 
 /// Unknown words, and the tip for them.
-const HABITS: &[(&str, &str)] = &[
+type Habit = (&'static str, &'static str);
+
+/// For the program without a subcommand.
+const OF_SERVER: &[Habit] = &[
     ("run serve server start", "to start the server, run it without a subcommand"),
     ("acquire lock ping", "to take a lock or test a connection, use the `ticketing` program"),
     ("del delete unlock", "to free a stuck key, see 'ticketing-server release --help'"),
@@ -11,7 +14,8 @@ const HABITS: &[(&str, &str)] = &[
     ("endpoint health info member", "to check a server, use 'ticketing-server status'"),
     (
         "restart shutdown stop",
-        "stop the server with its supervisor or SIGTERM; without a state directory, drain it first",
+        "use the server's supervisor, or SIGTERM. If it is a single server without a state \
+         directory, drain it first",
     ),
     (
         "-p --bind --host --listen-client-urls --port",
@@ -22,12 +26,23 @@ const HABITS: &[(&str, &str)] = &[
     ("--password --requirepass", "save a token in a file, and use '--token-file PATH'"),
     ("-c -f --config --config-file", "to read NAME=VALUE settings, use '--env-file PATH'"),
     ("-d --daemonize", "the server runs in the foreground, so start it with a supervisor"),
-    ("--endpoints --server", "`status`, `locks` and `release` take '--url URL'"),
-    ("-o --output --write-out", "`status` and `locks` take '--json'"),
+];
+/// For `status` and `locks`.
+const OF_QUERIES: &[Habit] = &[
+    (
+        "-p --endpoints --host --port --server",
+        "choose a local server with '--listen IP:PORT', or a remote one with '--url URL'",
+    ),
+    ("-o --output --write-out", "for JSON, use '--json'"),
 ];
 
-/// If the error is about a word of the table, replaces clap's guesses with the table's tip.
-pub(super) fn add_tip(error: &mut clap::Error) {
+/// If the error is about a known word, replaces clap's guesses with the tip for that word.
+pub(super) fn add_tip(error: &mut clap::Error, subcommand: Option<&str>) {
+    let habits = match subcommand {
+        None | Some("check") => OF_SERVER,
+        Some("locks" | "status") => OF_QUERIES,
+        Some(_) => return,
+    };
     let word = match error.kind() {
         ErrorKind::InvalidSubcommand => error.get(ContextKind::InvalidSubcommand),
         ErrorKind::UnknownArgument => error.get(ContextKind::InvalidArg),
@@ -35,7 +50,7 @@ pub(super) fn add_tip(error: &mut clap::Error) {
     };
     let Some(word) = word.map(ToString::to_string) else { return };
     let is_known = |words: &str| words.split(' ').any(|known| known == word);
-    let Some((_, tip)) = HABITS.iter().find(|(words, _)| is_known(words)) else { return };
+    let Some((_, tip)) = habits.iter().find(|(words, _)| is_known(words)) else { return };
 
     error.remove(ContextKind::SuggestedArg);
     error.remove(ContextKind::SuggestedSubcommand);

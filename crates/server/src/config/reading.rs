@@ -2,7 +2,7 @@
 
 use super::check::{check_client_tls, check_environment, explain, setting_of};
 use super::env_file::{self, EnvFiles};
-use super::{ConfigError, Settings, dev, help, misplaced_url};
+use super::{ConfigError, Settings, dev, habits, help, misplaced_url};
 use clap::builder::Resettable;
 use clap::error::{ContextKind, ErrorKind};
 use clap::{Arg, Command, CommandFactory, Parser};
@@ -83,6 +83,8 @@ pub(crate) fn read_with_files<P: Parser>(
             Err(error) => error,
         };
 
+        let subcommand = arguments.iter().skip(1).find_map(|word| command.find_subcommand(word));
+        habits::add_tip(&mut error, subcommand.map(Command::get_name));
         let fault = fault_of(&mut error);
         let is_new = !faults.contains(&fault);
         if is_new {

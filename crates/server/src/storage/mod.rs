@@ -4,6 +4,7 @@ pub(crate) mod checked_file;
 pub(crate) mod directory;
 pub(crate) mod durable;
 pub(crate) mod foreign;
+mod io_errors;
 pub(crate) mod lock;
 pub(crate) mod node_files;
 pub(crate) mod single;

@@ -5,6 +5,9 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use ticketing_engine::cluster::membership::slots::Slots;
 use ticketing_engine::cluster::membership::waiting::WaitReason;
 
+/// Explains a peer that accepts this node's connection.
+const ONE_WAY: &str = "only this node can connect; if that lasts, the other logs have the reason";
+
 /// The result of the last attempt to connect to each peer, keyed by slot.
 #[derive(Debug, Default)]
 pub(crate) struct LinkFaults(Mutex<BTreeMap<u8, Result<(), LinkFault>>>);
@@ -36,20 +39,19 @@ impl LinkFaults {
         self.lock().iter().filter_map(describe).collect()
     }
 
-    /// Says why a new node is waiting for its peers. `None` if it is waiting for something else, or
-    /// if it can connect to one of those peers, so that the cause is on the other side.
+    /// Says why a new node is waiting for its peers. `None` if it is waiting for something else.
     pub(crate) fn explain(&self, waiting: Option<&WaitReason>) -> Option<String> {
         let Some(WaitReason::NoStatus { slots, was_member: false }) = waiting else { return None };
         let mut by_kind = BTreeMap::<_, Vec<u8>>::new();
         let results = self.lock();
         for (slot, result) in results.iter().filter(|(slot, _)| slots.contains(slot)) {
-            by_kind.entry(result.as_ref().err()?.kind).or_default().push(*slot);
+            by_kind.entry(result.as_ref().err().map(|fault| fault.kind)).or_default().push(*slot);
         }
 
         let mut text = format!("no connection from {} yet", Slots(slots));
         for (kind, own) in &by_kind {
             text += &if own == slots { ": ".into() } else { format!(". For {}: ", Slots(own)) };
-            text += kind.explanation();
+            text += kind.map_or(ONE_WAY, LinkFaultKind::explanation);
         }
         Some(text)
     }

@@ -15,6 +15,8 @@ use ticketing_wire_codec::Mode;
 use tokio::net::{TcpListener, TcpStream};
 use tracing::warn;
 
+const CLIENT_SETTING: &str = "TICKETING_LISTEN";
+
 /// An address that the server cannot listen on.
 #[derive(Debug, thiserror::Error)]
 #[error("{setting}: {address}: {error}; {}", self.occupied.unwrap_or(self.remedy()))]
@@ -28,20 +30,21 @@ pub struct ListenError {
 
 impl ListenError {
     const fn new(address: SocketAddr, error: io::Error) -> Self {
-        Self { setting: "TICKETING_LISTEN", address, error, occupied: None }
+        Self { setting: CLIENT_SETTING, address, error, occupied: None }
     }
 
-    /// Looks for a Ticketing server at a client address that is in use. `is_node` says whether the
+    /// Looks for a Ticketing server if a client address is in use. `is_node` says whether the
     /// server that wanted the address belongs to a cluster.
     pub(crate) fn with_occupant(self, is_node: bool) -> Self {
-        let occupied = match (self.is_in_use().then(|| Occupant::of(self.address)), is_node) {
+        let is_taken = self.is_in_use() && self.setting == CLIENT_SETTING;
+        let occupied = match (is_taken.then(|| Occupant::of(self.address)), is_node) {
             (Some(Occupant::Server(Mode::Single)), true) => Some(
                 "a single Ticketing server is already running there; if this cluster replaces it, \
                  drain and stop that server first",
             ),
             (Some(Occupant::Server(Mode::Cluster { .. })), true) => Some(
-                "a cluster node is already running there; to restart that node, stop it first. \
-                 Another node needs the port of its own slot",
+                "a cluster node is already running there; to restart it, stop it first. If you are \
+                 replacing its cluster, drain that first, or a key can have two holders",
             ),
             (Some(Occupant::Server(_)), false) => Some(
                 "a Ticketing server is already running there; use that one, because a second \

@@ -64,6 +64,7 @@ fn a_second_server_says_whether_it_has_found_the_first() {
     let second = fail(&[("TICKETING_LISTEN", &silent.local_addr().expect("bound").to_string())]);
     let steps = ["drain and stop", "one cluster node", "do not share locks", "different port"];
     assert_steps(&second.errors, &steps);
+    assert!(!second.errors.contains("waiting for the disk"), "{}", second.errors);
 }
 
 #[test]
@@ -80,6 +81,12 @@ fn words_from_other_tools_get_a_tip_instead_of_a_guess() {
         assert!(ended.errors.contains(tip), "{}", ended.errors);
         assert!(!ended.errors.contains("similar") && !ended.errors.contains("secret"));
     }
+}
+
+#[test]
+fn a_tip_for_one_command_does_not_replace_a_good_guess_for_another() {
+    assert!(run(&["certificates", "--host", "a"], &[]).errors.contains("'--hosts'"));
+    assert!(run(&["locks", "--host", "a"], &[]).errors.contains("--url URL"));
 }
 
 #[test]

@@ -213,7 +213,12 @@ async fn release(
     };
     let Some(holder) = shared.free(key.as_bytes(), token) else {
         if current_token().is_none() {
-            return Err(format!("the key {key} is not held, so nothing was released"));
+            return Err(match shared.time_to_active().is_zero() {
+                true => format!("the key {key} is not held, so nothing was released"),
+                false => "nothing was released, because the server is waiting for the \
+                          predecessor's leases, and does not know their keys"
+                    .into(),
+            });
         }
         // The suggested command says `KEY` instead of the real key, because clients choose keys and
         // no quoting is safe in every shell.
