@@ -101,7 +101,7 @@ class Serving(Case):
 
     def test_a_second_server_cannot_take_the_address_but_a_successor_can(self) -> None:
         server, (address, *_) = self.serve()
-        self.assertIn("is using this address", run(SERVER, "--listen", address).stderr)
+        self.assertIn("is already running there", run(SERVER, "--listen", address).stderr)
         with ticketing.Broker(address) as broker:
             before = broker.acquire("seat", wait=30, lease=60)
             server.kill()

@@ -125,9 +125,8 @@ pub(crate) fn other_slot_warning(path: &Path, config: &ClusterConfig) -> Option<
     let mut files = NodeFiles::unlocked(Names::new(path, &config.fingerprint())).ok()?;
     let found = other_slot(&mut files, config.slot, memory::left_for_saved_locks_bytes())?;
     Some(format!(
-        "TICKETING_STATE_DIR: {} belongs to slot {found}, but TICKETING_SLOT is {}; if either is \
-         wrong, stop this node and correct it, before the node joins and overwrites these files",
-        path.display(),
+        "TICKETING_STATE_DIR is that of slot {found}, but TICKETING_SLOT is {}; if either is \
+         wrong, stop this node and correct it, before the node joins and overwrites those files",
         config.slot
     ))
 }

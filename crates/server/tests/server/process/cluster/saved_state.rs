@@ -62,13 +62,13 @@ fn a_directory_of_another_slot_or_kind_of_server_is_named() {
 
     let checked = run(&["--state-dir", &other, "check"], &cluster.settings(0));
     assert!(checked.status.success(), "{}", checked.errors);
-    assert!(checked.errors.contains("belongs to slot 1, but TICKETING_SLOT is 0"));
+    assert!(checked.errors.contains("is that of slot 1, but TICKETING_SLOT is 0"));
 
     let single = run(&["--state-dir", &other, "--listen", "127.0.0.1:0", "check"], &[]);
     assert!(single.output.contains("has a cluster node's files"), "{}", single.output);
 
     cluster.start(0, &[("TICKETING_STATE_DIR", &other)]);
-    cluster.wait_for_log(0, &["belongs to slot 1, but TICKETING_SLOT is 0"]);
+    cluster.wait_for_log(0, &["is that of slot 1, but TICKETING_SLOT is 0"]);
 }
 
 #[test]
