@@ -3,12 +3,10 @@
 //! refused instead if the one to displace has the same source and is waiting for the server.
 //! Memory is counted in *places*, each the size of a connection that has sent nothing.
 //!
-//! Connections are in one of two groups, depending on whether the server has signed their TLS
-//! handshake, and are displaced from the larger group (see [`Group::size`]). In a *crowd* (a burst
-//! of handshakes), nearly all are waiting for a signature, so the few signed ones can finish. If
-//! attackers send a `ClientHello` and go silent, the signed group becomes the larger one and loses
-//! connections. A `HelloRetryRequest` costs the server no signature, so it leaves a connection in
-//! the unsigned group.
+//! Connections are grouped by the [`Stage`] of their TLS handshake, and are displaced from the
+//! largest group (see [`Group::size`]). In a *crowd* (a burst of handshakes), nearly all are new,
+//! so the few that have got further can finish. If attackers send a `ClientHello` and go silent,
+//! their group becomes the largest one and loses connections.
 //!
 //! A host that opens thousands of connections responds slowly on each, and displacing them only
 //! adds retries to its load. So if several clients took `CROWD_SLOW_TIME_MIN` to authenticate,
@@ -48,7 +46,7 @@ pub(crate) struct UnauthenticatedConnections {
 pub(crate) struct Place {
     connections: Arc<UnauthenticatedConnections>,
     source: Source,
-    is_signed: bool,
+    stage: Stage,
     standing: Standing,
     time_left: Duration,
 }
@@ -56,12 +54,23 @@ pub(crate) struct Place {
 /// Resolves, always to an error, when the connection is displaced and must close.
 pub(crate) type Displaced = oneshot::Receiver<Infallible>;
 
+/// How far the server has got with a TLS handshake.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Stage {
+    /// The connection has no TLS state yet, or TLS is off.
+    New,
+    /// The server needs more before it signs, usually the answer to a `HelloRetryRequest`. Among
+    /// the new connections, a crowd would displace all of these before they answer. Among the
+    /// signed ones, they would let attackers displace clients without costing a signature.
+    Begun,
+    Signed,
+}
+
 #[derive(Debug, Default)]
 struct Places {
     last_step: u64,
-    /// Connections whose TLS handshake the server hasn't signed yet, or all if TLS is off.
-    unsigned: Group,
-    signed: Group,
+    /// One group for each [`Stage`], in that order.
+    groups: [Group; 3],
     /// Rises with each slow handshake, up to [`CROWD_SLOW_COUNT_MIN`], and falls with each fast
     /// one. Only counts clients that authenticate during a burst, while their source address is
     /// next to lose a connection.
@@ -135,18 +144,18 @@ impl UnauthenticatedConnections {
         let is_full = places.connection_count() >= self.count_max
             || places.used_count() >= self.place_count_max
             || !has_memory();
-        if is_full && !places.larger_group().make_room_for(source) {
+        if is_full && !places.largest_group().make_room_for(source) {
             return None;
         }
 
         let (sender, displaced) = oneshot::channel();
         let standing = Standing::Idle(places.step());
         let entry = Entry { place_count: 1, since: Instant::now(), _displaced: sender };
-        places.unsigned.change(source, |of_source| of_source.insert(standing, entry));
+        places.group(Stage::New).change(source, |of_source| of_source.insert(standing, entry));
 
         let connections = Arc::clone(self);
         let time_left = self.time_max;
-        Some((Place { connections, source, is_signed: false, standing, time_left }, displaced))
+        Some((Place { connections, source, stage: Stage::New, standing, time_left }, displaced))
     }
 
     /// Whether new connections should stay in the kernel's queue for now.
@@ -163,7 +172,7 @@ impl UnauthenticatedConnections {
 
     /// Displaces one connection to free its descriptor. Returns `false` if there is none.
     pub(crate) fn displace_one(&self) -> bool {
-        self.lock().larger_group().displace_one()
+        self.lock().largest_group().displace_one()
     }
 
     pub(crate) fn displace_all(&self) {
@@ -202,21 +211,23 @@ impl Place {
     /// by now. The connection then takes `place_count` units of the memory budget, and connections
     /// are displaced until the budget is met.
     pub(crate) fn record_tls_state(&mut self, place_count: usize, is_signed: bool) {
-        if self.is_signed {
+        if self.stage == Stage::Signed {
             return;
         }
-        self.is_signed = is_signed;
+        let stage = if is_signed { Stage::Signed } else { Stage::Begun };
+        let before = std::mem::replace(&mut self.stage, stage);
 
         let mut places = self.connections.lock();
         let source = self.source;
         let standing = self.standing;
-        if let Some(entry) = places.unsigned.change(source, |of_source| of_source.remove(standing))
+        if let Some(entry) =
+            places.group(before).change(source, |of_source| of_source.remove(standing))
         {
             let entry = Entry { place_count, ..entry };
-            places.group(is_signed).change(source, |of_source| of_source.insert(standing, entry));
+            places.group(stage).change(source, |of_source| of_source.insert(standing, entry));
         }
         while places.used_count() > self.connections.place_count_max
-            && places.larger_group().displace_one()
+            && places.largest_group().displace_one()
         {}
     }
 
@@ -227,7 +238,7 @@ impl Place {
         let taken = time_max.saturating_sub(self.time_left);
         let needed = taken * CROWD_SLOWNESS_FACTOR;
         let mut places = self.connections.lock();
-        let Some((source, silence)) = places.larger_group().next_to_go() else { return };
+        let Some((source, silence)) = places.largest_group().next_to_go() else { return };
         if source != self.source || !self.connections.is_crowd(&places) {
             return;
         }
@@ -243,7 +254,7 @@ impl Place {
     fn set_standing(&mut self, standing: impl FnOnce(u64) -> Standing) {
         let mut places = self.connections.lock();
         let before = std::mem::replace(&mut self.standing, standing(places.step()));
-        places.group(self.is_signed).change(self.source, |of_source| {
+        places.group(self.stage).change(self.source, |of_source| {
             // There is no entry if the connection was displaced, and its task is about to end.
             if let Some(entry) = of_source.remove(before) {
                 of_source.insert(self.standing, Entry { since: Instant::now(), ..entry });
@@ -255,9 +266,7 @@ impl Place {
 impl Drop for Place {
     fn drop(&mut self) {
         let mut places = self.connections.lock();
-        places
-            .group(self.is_signed)
-            .change(self.source, |of_source| of_source.remove(self.standing));
+        places.group(self.stage).change(self.source, |of_source| of_source.remove(self.standing));
     }
 }
 
@@ -271,20 +280,21 @@ impl Places {
         self.last_step
     }
 
-    const fn connection_count(&self) -> usize {
-        self.unsigned.connection_count + self.signed.connection_count
+    fn connection_count(&self) -> usize {
+        self.groups.iter().map(|group| group.connection_count).sum()
     }
 
-    const fn used_count(&self) -> usize {
-        self.unsigned.used_count + self.signed.used_count
+    fn used_count(&self) -> usize {
+        self.groups.iter().map(|group| group.used_count).sum()
     }
 
-    const fn group(&mut self, is_signed: bool) -> &mut Group {
-        if is_signed { &mut self.signed } else { &mut self.unsigned }
+    const fn group(&mut self, stage: Stage) -> &mut Group {
+        &mut self.groups[stage as usize]
     }
 
-    fn larger_group(&mut self) -> &mut Group {
-        self.group(self.signed.size() > self.unsigned.size())
+    /// Of two groups with the same size, returns that of the earlier stage.
+    fn largest_group(&mut self) -> &mut Group {
+        self.groups.iter_mut().min_by_key(|group| Reverse(group.size())).expect("three groups")
     }
 }
 
@@ -438,7 +448,7 @@ mod tests {
         drop((silent, large));
         let places = connections.lock();
         assert_eq!((places.used_count(), places.connection_count()), (0, 0));
-        for group in [&places.unsigned, &places.signed] {
+        for group in &places.groups {
             assert!(group.sources.is_empty() && group.ranks.is_empty());
         }
     }
@@ -472,6 +482,20 @@ mod tests {
             let _greeting: Vec<_> = (50..99).map(|n| greet(&connections, from(n))).collect();
             assert!(!first.iter_mut().any(is_displaced));
             assert_eq!(connections.lock().connection_count(), 8);
+        }
+    }
+
+    #[test]
+    fn a_crowd_lets_some_clients_answer_a_request_for_another_greeting() {
+        for from in SPREADS {
+            let connections = connections(8);
+            let mut asked = [0, 1, 2].map(|n| connections.enter(from(n)).expect("a free place"));
+            for (place, _) in &mut asked {
+                place.record_tls_state(3, false);
+            }
+
+            let _silent: Vec<_> = (3..50).map(|n| connections.enter(from(n))).collect();
+            assert!(!asked.iter_mut().any(is_displaced));
         }
     }
 
