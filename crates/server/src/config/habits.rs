@@ -15,7 +15,7 @@ const OF_SERVER: &[Habit] = &[
     (
         "restart shutdown stop",
         "use the server's supervisor, or SIGTERM. If it is a single server without a state \
-         directory, drain it first",
+         directory, drain it first. In a cluster, restart one node at a time",
     ),
     (
         "-p --bind --host --listen-client-urls --port",

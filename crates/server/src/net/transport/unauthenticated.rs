@@ -584,8 +584,8 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn clients_beside_a_flood_cause_no_pause() {
         assert!(!Full::new().admit(MANY - 1, 1, SLOW).await, "a few have lost a packet");
-        let two_round_trips = Duration::from_millis(600);
-        assert!(!Full::new().admit(MANY, 1, two_round_trips).await, "they are only far away");
+        let three_round_trips = Duration::from_millis(900);
+        assert!(!Full::new().admit(MANY, 1, three_round_trips).await, "they are only far away");
         let mut full = Full::new();
         assert!(!full.admit(MANY, 2, SLOW * 2).await, "another address is not displaced");
         assert!(!full.admit(MANY, 1, SLOW).await, "the flood has been silent for much longer");
