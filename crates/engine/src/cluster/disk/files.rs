@@ -5,7 +5,7 @@ use std::io;
 
 /// Selects one of the two pairs of files that a node uses in turn. Each pair consists of a log file
 /// and a snapshot file.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Side {
     First,
     Second,
@@ -23,7 +23,7 @@ impl Side {
 }
 
 /// Identifies one of the files that a node keeps in its state directory.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum FileId {
     /// The `life-*` file, which holds the token floor for the next epoch. Only nodes of protocol
     /// version 4 write it.

@@ -6,6 +6,7 @@ use super::marker::{Marker, MarkerState, SECTOR_SIZE_BYTES};
 use super::open::Content;
 use std::cell::{RefCell, RefMut};
 use std::collections::{BTreeMap, BTreeSet};
+use std::hash::{DefaultHasher, Hash};
 use std::io::{self, ErrorKind};
 use std::rc::Rc;
 
@@ -112,6 +113,8 @@ struct State {
     /// Every directory that has been at the path. The last one is there now.
     directories: Vec<Directory>,
     faults: Faults,
+    /// Hashes every change that a process has attempted.
+    trace: DefaultHasher,
 }
 
 /// A state directory on a simulated disk. Its clones share the disk.
@@ -167,6 +170,15 @@ impl SimulatedFiles {
             && !directory.is_cut()
     }
 
+    #[cfg(test)]
+    pub(crate) fn trace(&self) -> u64 {
+        std::hash::Hasher::finish(&self.state.borrow().trace)
+    }
+
+    fn record(&self, change: impl Hash) {
+        change.hash(&mut self.state.borrow_mut().trace);
+    }
+
     fn change(&self) -> io::Result<RefMut<'_, Directory>> {
         if let Some(fuse) = &mut self.faults().fuse {
             *fuse = fuse.checked_sub(1).ok_or(ErrorKind::Interrupted)?;
@@ -213,6 +225,7 @@ impl Files for SimulatedFiles {
     }
 
     fn write(&mut self, file: FileId, offset: u64, bytes: &[u8]) -> io::Result<()> {
+        self.record(("write", file, offset, bytes));
         let (start, end) = (offset as usize, offset as usize + bytes.len());
         let mut file = self.grow(file, end)?;
         file.cache[start..end].copy_from_slice(bytes);
@@ -221,20 +234,24 @@ impl Files for SimulatedFiles {
     }
 
     fn reserve(&mut self, file: FileId, size_bytes: u64) -> io::Result<()> {
+        self.record(("reserve", file, size_bytes));
         self.grow(file, size_bytes as usize).map(drop)
     }
 
     fn truncate(&mut self, file: FileId, size_bytes: u64) -> io::Result<()> {
+        self.record(("truncate", file, size_bytes));
         self.grow(file, 0).map(|mut file| file.cache.truncate(size_bytes as usize))
     }
 
     fn sync(&mut self, file: FileId) -> io::Result<()> {
+        self.record(("sync", file));
         let fails = self.faults().do_syncs_fail;
         self.grow(file, 0)?.flush(|| !fails);
         if fails { Err(ErrorKind::Other.into()) } else { Ok(()) }
     }
 
     fn replace(&mut self, file: FileId, bytes: &[u8]) -> io::Result<()> {
+        self.record(("replace", file, bytes));
         let Faults { is_full, do_syncs_fail, .. } = *self.faults();
         if is_full || do_syncs_fail {
             return Err(ErrorKind::Other.into());
@@ -244,10 +261,12 @@ impl Files for SimulatedFiles {
     }
 
     fn remove(&mut self, file: FileId) -> io::Result<()> {
+        self.record(("remove", file));
         self.change().map(|mut directory| directory.rename(file, None))
     }
 
     fn sync_directory(&mut self) -> io::Result<()> {
+        self.record("sync_directory");
         self.change().map(|mut directory| directory.unsynced_names.clear())
     }
 

@@ -40,6 +40,7 @@ fn run(seed: u64) {
             simulation.begins_again();
         }
     }
+    simulation.print_trace();
 }
 
 #[test]
@@ -54,7 +55,7 @@ fn a_seed_replays_exactly() {
         simulation.choose_conditions();
         simulation.keep_directories(0..3);
         simulation.run_with_faults(2_500_000, 4_000_000);
-        simulation.trace
+        simulation.trace()
     };
     assert_eq!(trace(3), trace(3));
     assert_ne!(trace(3), trace(4));

@@ -55,6 +55,7 @@ fn run(seed: u64) {
         simulation.run_with_faults(seed * 7_919 % 700_000, FAULTY_MICROSECONDS);
     }
     simulation.heal_and_check();
+    simulation.print_trace();
 }
 
 #[test]

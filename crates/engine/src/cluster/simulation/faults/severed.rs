@@ -67,6 +67,7 @@ impl Simulation {
                 process.severed.insert(session, unread);
             }
         });
+        self.trace.add((slot, session, &out));
         self.record_replies(incarnation, session, &out);
     }
 

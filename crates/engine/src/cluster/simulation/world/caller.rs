@@ -34,6 +34,7 @@ impl Caller {
 
     pub(crate) fn turn(&mut self, simulation: &mut Simulation, frames: &[u8]) {
         let (turn, bytes) = simulation.turn_of(self.slot, self.session, frames);
+        simulation.trace.add((self.slot, self.session, &bytes));
         assert!(!matches!(turn, Turn::End(_)), "{turn:?}");
         let rules = ReplyRules::Cluster { voter_count: simulation.all_slots().end };
         let mut rest = &bytes[..];

@@ -125,6 +125,7 @@ impl Simulation {
         let latency = disk.latency_max - self.world.random.below(disk.latency_max / 2);
         let done_at = disk.hangs_until.max(self.world.now + latency);
         self.world.at(done_at, Event::Written { slot, incarnation: process.incarnation });
+        self.trace.add((slot, disk.files.trace()));
         self.job_count += 1;
     }
 

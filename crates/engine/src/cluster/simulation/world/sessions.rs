@@ -97,6 +97,7 @@ impl Simulation {
             process.stalled.extend(unread.map(|unread| (client, unread)));
             moments = Some((before, Moment::of(process, client, now)));
         });
+        self.trace.add((slot, session, &out));
         if let Some((before, after)) = moments {
             self.places.turn(session, bytes, before, after);
         }
