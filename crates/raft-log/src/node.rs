@@ -54,7 +54,13 @@ pub enum Role {
 pub enum Event {
     /// The term, the leader or this node's role has changed. If this node was the leader, its
     /// pending proposals may or may not be committed; their outcome is not reported.
-    Leadership { term: u64, leader: Option<NodeId>, role: Role },
+    Leadership {
+        term: u64,
+        leader: Option<NodeId>,
+        role: Role,
+        /// The previous leader, if this node is the leader because of a leadership transfer.
+        handed_over_by: Option<NodeId>,
+    },
     /// A membership change was committed.
     Membership {
         /// Set if this node made the proposal, as in [`crate::Applied::proposal`].
@@ -144,6 +150,8 @@ pub struct RaftLog<M: StateMachine> {
     /// The term, leader and role in the last [`Event::Leadership`], or their initial values.
     reported: (u64, Option<NodeId>, Role),
     removed_reported: bool,
+    /// The last term in which this node campaigned at its leader's request, and that leader.
+    transferred: Option<(u64, NodeId)>,
 }
 
 impl<M: StateMachine> RaftLog<M> {
@@ -208,6 +216,7 @@ impl<M: StateMachine> RaftLog<M> {
             ranks: [Some(0); SLOT_COUNT_MAX],
             reported: (0, None, Role::Learner),
             removed_reported: false,
+            transferred: None,
         };
         node.reported = (node.term(), node.leader(), node.role());
         node.elections.override_timeout(&mut node.raft);
@@ -285,8 +294,12 @@ impl<M: StateMachine> RaftLog<M> {
             return Ok(());
         }
 
+        let transfer =
+            matches!(message.body, Body::TimeoutNow).then_some((message.term + 1, message.from));
         // The error can be ignored: it only means that raft-rs dropped a reply from a non-member.
         let _ = self.raft.step(convert::to_raft(message));
+        self.transferred = transfer.filter(|(term, _)| *term == self.term()).or(self.transferred);
+
         self.run_until_idle(machine, out);
         self.image = None;
         self.elections.override_timeout(&mut self.raft);
@@ -567,6 +580,9 @@ impl<M: StateMachine> RaftLog<M> {
         }
         self.reported = (term, leader, role);
         self.update_campaign_order();
-        out.events.push(Event::Leadership { term, leader, role });
+
+        let won = self.transferred.filter(|(asked, _)| *asked == term && role == Role::Leader);
+        let handed_over_by = won.map(|(_, former)| former);
+        out.events.push(Event::Leadership { term, leader, role, handed_over_by });
     }
 }

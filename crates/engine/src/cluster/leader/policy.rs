@@ -140,30 +140,30 @@ impl Policy {
         self.slow_elapsed = Duration::ZERO;
     }
 
-    /// Advances the leader's step-down timers, and returns whether it should step down now.
+    /// Advances the leader's step-down timers, and returns the reason if it should step down now.
     /// `keeps_up` returns whether a slot's log is nearly up to date.
     pub(crate) fn tick(
         &mut self,
         own: Gauges<'_>,
         keeps_up: impl Fn(u8) -> bool,
         now: Instant,
-    ) -> bool {
+    ) -> Option<Reason> {
         let slowness = self.slowness(own, now);
         self.advance_elapsed(slowness.is_some(), now);
         if self.is_off {
-            return false;
+            return None;
         }
 
         if self.misses_clients(now) && self.try_step_down(Reason::Unreachable, &keeps_up, now) {
-            return true;
+            return Some(Reason::Unreachable);
         }
         if let Some(reason) = slowness
             && self.slow_elapsed >= SLOW_TIME_MAX
             && !self.is_pausing(now)
         {
-            return self.try_step_down(reason, &keeps_up, now);
+            return self.try_step_down(reason, &keeps_up, now).then_some(reason);
         }
-        false
+        None
     }
 
     fn advance_elapsed(&mut self, is_slow: bool, now: Instant) {

@@ -1,6 +1,6 @@
 //! Drives the Raft log until it is idle, and handles changes of leadership.
 
-use super::{Exit, Node};
+use super::{Node, NodeEvent};
 use crate::cluster::leader::hand_over::Stage;
 use crate::cluster::leader::leadership::Leadership;
 use crate::cluster::leader::policy::Gauges;
@@ -10,7 +10,7 @@ use crate::requests::EndReason;
 use crate::requests::locks::Locks;
 use crate::requests::sessions::Sessions;
 use ticketing_lock_core::{Command, Instant, SessionId};
-use ticketing_raft_log::{Event as LogEvent, Role};
+use ticketing_raft_log::{Event as LogEvent, RaftLog, Role};
 use ticketing_wire_codec::{Reply, Slot};
 
 impl Node {
@@ -62,20 +62,33 @@ impl Node {
             journal.install(meta, data, now);
         }
 
+        let Some(node) = self.log.as_ref().map(RaftLog::id) else { return };
         for event in std::mem::take(&mut self.out.events) {
             match event {
-                LogEvent::Leadership { leader, role, .. } => {
+                LogEvent::Leadership { term, leader, role, handed_over_by } => {
+                    self.events.push(NodeEvent::Leadership {
+                        node,
+                        role,
+                        term,
+                        leader,
+                        handed_over_by,
+                    });
                     let leader_slot = leader.map(|leader| leader.slot());
                     self.leadership_changed(sessions, leader_slot, role, now);
                 }
-                LogEvent::Membership { proposal: Some(proposal), change, refused } => {
-                    self.change_decided(proposal, refused.is_none().then_some(change));
+                LogEvent::Membership { proposal, change, refused } => {
+                    if refused.is_none() {
+                        self.events.push(NodeEvent::MembersChanged(change));
+                    }
+                    if let Some(proposal) = proposal {
+                        self.change_decided(proposal, refused.is_none().then_some(change));
+                    }
                 }
-                LogEvent::Membership { proposal: None, .. } => {}
-                LogEvent::Removed => self.end(Exit::Removed, now),
+                LogEvent::Removed => self.end_as_removed(now),
                 // Close every connection, because the entries that the snapshot skipped may have
                 // withdrawn an unread acquire on any of them.
-                LogEvent::SnapshotInstalled { .. } => {
+                LogEvent::SnapshotInstalled { index } => {
+                    self.events.push(NodeEvent::SnapshotInstalled { index });
                     for session in sessions.ids() {
                         self.end_session(sessions, session, EndReason::Behind, now);
                     }
@@ -158,7 +171,8 @@ impl Node {
         }
         let own = Gauges { journal: self.journal.as_ref(), round_trips: &self.round_trips };
         let keeps_up = |slot| log.lag_entries(slot).is_some_and(|lag| lag <= READY_LAG_ENTRIES_MAX);
-        if self.policy.tick(own, keeps_up, now) {
+        if let Some(reason) = self.policy.tick(own, keeps_up, now) {
+            self.events.push(NodeEvent::SteppingDown(reason));
             self.hand_over.step_down(now);
         }
     }

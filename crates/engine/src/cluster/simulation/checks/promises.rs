@@ -100,7 +100,7 @@ impl Simulation {
                 "slot {slot} gives up, although a majority has the locks\n{}",
                 self.describe()
             ),
-            Exit::Removed => {}
+            Exit::Replaced | Exit::MissingEntries | Exit::Outdated | Exit::Superseded(_) => {}
         }
     }
 
