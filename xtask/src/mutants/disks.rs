@@ -107,7 +107,7 @@ pub(super) const OF_DISKS: &[Mutant] = &[
         name: "elections-ignore-the-sync-time",
         package: ENGINE,
         file: "cluster/node/mod.rs",
-        right: "longest() + «sync_time»",
+        right: "longest_round_trip() + «sync_time»",
         wrong: "Duration::ZERO",
     },
     // Files
@@ -293,7 +293,7 @@ pub(super) const OF_DISKS: &[Mutant] = &[
         name: "removed-learner-not-told",
         package: ENGINE,
         file: "cluster/node/members.rs",
-        right: "«is_removed» && self.lineages",
+        right: "if «self.lineages.is_resumed(incarnation)» {",
         wrong: "false",
     },
     Mutant {
@@ -313,7 +313,7 @@ pub(super) const OF_DISKS: &[Mutant] = &[
     Mutant {
         name: "reports-of-a-copy-count",
         package: ENGINE,
-        file: "cluster/node/members.rs",
+        file: "cluster/node/reports.rs",
         right: "if «is_copy» {",
         wrong: "false",
     },

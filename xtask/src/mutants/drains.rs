@@ -28,7 +28,7 @@ pub(super) const OF_DRAINS: &[Mutant] = &[
         name: "drain-confirmed-alone",
         package: ENGINE,
         file: "cluster/health/drain_request.rs",
-        right: "drain.is_shared_by(slot)",
+        right: "drain.is_shared_by(&peers[slot])",
         wrong: "true",
     },
     Mutant {

@@ -51,7 +51,7 @@ pub(super) const OF_HOLDS: &[Mutant] = &[
         name: "hold-refused-by-a-new-cluster",
         package: ENGINE,
         file: "cluster/node/propose.rs",
-        right: "self.versions.is_known_everywhere(VERSION_LONG_HOLDS)",
+        right: "if «is_coming» {",
         wrong: "false",
     },
     Mutant {

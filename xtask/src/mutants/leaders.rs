@@ -35,7 +35,7 @@ pub(super) const OF_LEADERS: &[Mutant] = &[
         name: "slow-leaders-do-not-pause",
         package: ENGINE,
         file: "cluster/leader/policy.rs",
-        right: "self.is_pausing(now)",
+        right: "self.is_pausing(own.peers, now)",
         wrong: "false",
     },
     Mutant {
@@ -62,8 +62,8 @@ pub(super) const OF_LEADERS: &[Mutant] = &[
     Mutant {
         name: "successor-has-other-settings",
         package: ENGINE,
-        file: "cluster/node/members.rs",
-        right: "self.compared.differs_for_clients(slot)",
+        file: "cluster/node/reports.rs",
+        right: "self.differs_for_clients(&report.settings)",
         wrong: "false",
     },
     Mutant {

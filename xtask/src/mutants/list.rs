@@ -69,7 +69,7 @@ pub(super) const OF_CLUSTER: &[Mutant] = &[
         name: "incarnation-of-joiner-not-checked",
         package: ENGINE,
         file: "cluster/node/members.rs",
-        right: "if «self.is_linked(slot, incarnation)» {\n            let group",
+        right: "if «self.peers[slot].is_linked(incarnation)» {",
         wrong: "true",
     },
     Mutant {
@@ -176,7 +176,7 @@ pub(super) const OF_CLUSTER: &[Mutant] = &[
         name: "orphans-not-reported",
         package: ENGINE,
         file: "cluster/node/members.rs",
-        right: "});\n        «self.report_orphans()»",
+        right: "self.broadcast(&report);\n        «self.report_orphans()»",
         wrong: "()",
     },
     // Locks
@@ -300,15 +300,15 @@ pub(super) const OF_CLUSTER: &[Mutant] = &[
         name: "memory-not-checked",
         package: ENGINE,
         file: "cluster/node/propose.rs",
-        right: "self.capacity.fits_everywhere(operation, self.log.as_ref(), &self.replica)",
+        right: "if «fits» {",
         wrong: "true",
     },
     Mutant {
         name: "memory-of-followers-ignored",
         package: ENGINE,
-        file: "cluster/node/members.rs",
-        right: "self.capacity.record(slot, size_bytes, report.load, &self.replica)",
-        wrong: "()",
+        file: "cluster/node/propose.rs",
+        right: "|peer| «peer.room»",
+        wrong: "None",
     },
     Mutant {
         name: "proposed-set-counts-as-one-key",
@@ -329,7 +329,7 @@ pub(super) const OF_CLUSTER: &[Mutant] = &[
         name: "old-version-admitted",
         package: ENGINE,
         file: "cluster/node/members.rs",
-        right: "self.versions.knows(slot, incarnation, self.version_in_use())",
+        right: "self.peers[slot].knows(incarnation, self.version_in_use())",
         wrong: "true",
     },
     Mutant {

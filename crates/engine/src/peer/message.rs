@@ -140,6 +140,11 @@ pub struct MemberReport {
 }
 
 impl MemberReport {
+    /// Whether this is a periodic report. Other reports only have the fields that they are about.
+    pub(crate) const fn is_periodic(&self) -> bool {
+        self.question > 0
+    }
+
     /// A report that only identifies its sender.
     pub(crate) fn empty(group: u64, node: NodeId) -> Self {
         Self {

@@ -8,24 +8,29 @@ use ticketing_raft_log::RaftLog;
 use ticketing_raft_log::limits::LOG_SIZE_BYTES_MAX;
 use ticketing_wire_codec::{Keys, Operation};
 
-/// What is known about the memory of each node.
+/// This node's free memory.
 #[derive(Debug)]
 pub(crate) struct Capacity {
     /// The memory that this node has left, before the reserves for the log and a snapshot.
     own_bytes: usize,
-    /// The latest report of the process in each slot.
-    reported: Vec<Option<Room>>,
 }
 
 /// A measurement of the memory that a node has available for new locks.
 #[derive(Clone, Copy, Debug)]
-struct Room {
+pub(crate) struct Room {
     size_bytes: usize,
     /// The size of the lock table ([`Replica::load_count`]) when the memory was measured.
     load: usize,
 }
 
 impl Room {
+    /// The memory that a peer has reported. `load` is the size of the peer's lock table at the
+    /// time, which may lag behind this node's. Without it, the size of this node's table is used.
+    pub(crate) fn reported(size_bytes: u64, load: Option<u64>, own: &Replica) -> Self {
+        let size = |number| usize::try_from(number).unwrap_or(usize::MAX);
+        Self { size_bytes: size(size_bytes), load: load.map_or(own.load_count(), size) }
+    }
+
     /// Whether the node has memory for `key_count` more keys. `load` is the table's current size,
     /// so that any growth since the measurement is counted too.
     fn fits(self, load: usize, key_count: usize) -> bool {
@@ -35,26 +40,12 @@ impl Room {
 }
 
 impl Capacity {
-    pub(crate) fn new(slot_count: u8) -> Self {
-        Self { own_bytes: usize::MAX, reported: vec![None; usize::from(slot_count)] }
-    }
-
-    /// Forgets a slot's last report, because a different process may be running there now.
-    pub(crate) fn forget(&mut self, slot: u8) {
-        self.reported[usize::from(slot)] = None;
+    pub(crate) const fn new() -> Self {
+        Self { own_bytes: usize::MAX }
     }
 
     pub(crate) const fn set_own(&mut self, bytes_left: usize) {
         self.own_bytes = bytes_left;
-    }
-
-    /// Records how much memory a peer has available for locks. `load` is the size of the peer's
-    /// lock table at the time, which may lag behind this node's. If the peer reported no `load`,
-    /// the size of this node's table is used.
-    pub(crate) fn record(&mut self, slot: u8, size_bytes: u64, load: Option<u64>, own: &Replica) {
-        let size = |number| usize::try_from(number).unwrap_or(usize::MAX);
-        let room = Room { size_bytes: size(size_bytes), load: load.map_or(own.load_count(), size) };
-        self.reported[usize::from(slot)] = Some(room);
     }
 
     /// The memory that this node has available for new locks, after reserving enough for a snapshot
@@ -73,6 +64,7 @@ impl Capacity {
         operation: &Operation<'_>,
         log: Option<&RaftLog<Replica>>,
         own: &Replica,
+        reported: impl Iterator<Item = Room>,
     ) -> bool {
         let key_count = match acquired_key_count(operation) {
             0 => return true,
@@ -83,7 +75,7 @@ impl Capacity {
             return true;
         }
         let own = Room { size_bytes: self.own_room_bytes(log, own), load };
-        self.reported.iter().flatten().copied().chain([own]).all(|room| room.fits(load, key_count))
+        reported.chain([own]).all(|room| room.fits(load, key_count))
     }
 }
 

@@ -9,6 +9,7 @@
 //! Only a node that isn't draining yet can admit an acquire. So no lock can be held once every node
 //! has been *idle* during the drain, with all its entries applied and an empty lock table.
 
+use crate::cluster::health::peers::{Peer, Peers, PeriodicReport};
 use crate::cluster::log::old_leases::OldLeases;
 use crate::cluster::membership::slots::Slots;
 use crate::limits::DRAIN_REPORT_TIME_MAX;
@@ -20,9 +21,8 @@ use ticketing_lock_core::Instant;
 #[derive(Debug)]
 pub(crate) struct Drain {
     own: DrainReport,
-    /// The drain state in each slot's last periodic report, and when that report arrived.
-    others: Vec<Option<(Option<DrainReport>, Instant)>>,
     slot: u8,
+    slot_count: u8,
 }
 
 /// What a drain still waits for.
@@ -43,7 +43,7 @@ pub enum DrainWait {
 
 impl Drain {
     pub(crate) fn new(slot: u8, slot_count: u8) -> Self {
-        Self { own: DrainReport::default(), others: vec![None; usize::from(slot_count)], slot }
+        Self { own: DrainReport::default(), slot, slot_count }
     }
 
     #[inline]
@@ -73,35 +73,11 @@ impl Drain {
         self.own.was_idle = self.is_on();
     }
 
-    /// Records the drain state from a peer's periodic report. `report` is `None` for releases up to
-    /// 0.1.1, which don't support drains.
-    pub(crate) fn record(&mut self, slot: u8, report: Option<DrainReport>, now: Instant) {
-        self.others[usize::from(slot)] = Some((report, now));
-    }
-
-    /// Forgets a slot's last report, because a different process may be running there now.
-    pub(crate) fn forget(&mut self, slot: u8) {
-        self.others[usize::from(slot)] = None;
-    }
-
-    /// Whether the slot's last report came from a release that doesn't support drains.
-    pub(crate) fn is_old(&self, slot: u8) -> bool {
-        matches!(self.others[usize::from(slot)], Some((None, _)))
-    }
-
-    /// Whether any peer's last report had no Raft term, which means release 0.1.2 or earlier.
-    pub(crate) fn has_nodes_without_terms(&self) -> bool {
-        self.others
-            .iter()
-            .flatten()
-            .any(|(report, _)| report.is_none_or(|report| report.term.is_none()))
-    }
-
-    /// Whether the slot has reported the same drain order as this node. A node that doesn't support
+    /// Whether the peer has reported the same drain order as this node. A node that doesn't support
     /// drains counts as agreeing with a cancellation.
-    pub(crate) fn is_shared_by(&self, slot: u8) -> bool {
-        self.others[usize::from(slot)].is_some_and(|(report, _)| {
-            report.map_or(!self.is_on(), |report| report.order == self.order())
+    pub(crate) fn is_shared_by(&self, peer: &Peer) -> bool {
+        peer.report.as_ref().is_some_and(|report| {
+            report.drain.map_or(!self.is_on(), |drain| drain.order == self.order())
         })
     }
 
@@ -109,22 +85,20 @@ impl Drain {
     /// includes the leader.
     pub(crate) fn is_majority(&self, leader: u8, agrees: impl Fn(u8) -> bool) -> bool {
         let counts = |slot: &u8| *slot == self.slot || agrees(*slot);
-        let slots = (0..).take(self.others.len());
-        counts(&leader) && slots.filter(counts).count() > self.others.len() / 2
+        let slots = 0..self.slot_count;
+        counts(&leader) && slots.filter(counts).count() > usize::from(self.slot_count) / 2
     }
 
     /// What the drain is still waiting for, given that this node has no locks left. `None` if the
     /// drain is complete.
-    pub(crate) fn wait(&self, now: Instant) -> Option<DrainWait> {
-        let has_confirmed = |heard: &Option<(Option<DrainReport>, Instant)>| {
-            heard.is_some_and(|(report, at)| {
-                report.is_some_and(|report| report.order == self.own.order && report.was_idle)
-                    && at.until(now) < DRAIN_REPORT_TIME_MAX
-            })
+    pub(crate) fn wait(&self, peers: &Peers, now: Instant) -> Option<DrainWait> {
+        let confirms = |report: &PeriodicReport| {
+            report.drain.is_some_and(|drain| drain.order == self.own.order && drain.was_idle)
+                && report.received_at.until(now) < DRAIN_REPORT_TIME_MAX
         };
-        let others = (0..).zip(&self.others).filter(|(slot, _)| *slot != self.slot);
-        let open: Vec<u8> =
-            others.filter(|(_, heard)| !has_confirmed(heard)).map(|(slot, _)| slot).collect();
+        let mut open = peers.slots_where(|peer| !peer.report.as_ref().is_some_and(confirms));
+        open.retain(|slot| *slot != self.slot);
+
         match self.own.was_idle {
             true => (!open.is_empty()).then_some(DrainWait::Confirmation(open)),
             false => Some(DrainWait::Requests),

@@ -6,6 +6,7 @@ pub(crate) mod divergence;
 pub mod drain;
 pub mod drain_request;
 pub(crate) mod liveness;
+pub(crate) mod peers;
 pub mod redirects;
 pub(crate) mod round_trips;
 pub mod settings;

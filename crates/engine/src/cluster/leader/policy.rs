@@ -5,36 +5,25 @@
 //! hand-over is an ordinary election. See "Choosing the leader" in the cluster design.
 
 use crate::cluster::disk::journal::Journal;
-use crate::cluster::health::round_trips::RoundTrips;
+use crate::cluster::health::peers::{Peers, PeriodicReport};
 use crate::cluster::health::step_downs::{Reason, StepDowns};
 use crate::cluster::health::traffic::Traffic;
 use crate::limits::{
     COMMIT_TIME_MARGIN, CONNECTION_PERCENT_MIN, FITNESS_TIME_MAX, OPERATOR_STEP_DOWN_TIME,
-    PREDECESSOR_TIME, SLOW_STEP_DOWN_PAUSE, SLOW_TIME_MAX, TICK_TIME_MAX, UNREACHABLE_TIME_MAX,
+    SLOW_STEP_DOWN_PAUSE, SLOW_TIME_MAX, TICK_TIME_MAX, UNREACHABLE_TIME_MAX,
 };
-use crate::peer::message::{Fitness, MemberReport};
+use crate::peer::message::Fitness;
 use crate::requests::sessions::Sessions;
 use std::time::Duration;
 use ticketing_lock_core::Instant;
 use ticketing_raft_log::Ranks;
 use ticketing_raft_log::limits::SLOT_COUNT_MAX;
 
-/// The latest report of another node.
-#[derive(Clone, Copy, Debug)]
-struct Peer {
-    slot: u8,
-    /// How well the peer would lead. `None` if its release is too old to report this.
-    fitness: Option<Fitness>,
-    is_disk_failing: bool,
-    has_other_settings: bool,
-    reported_at: Instant,
-}
-
-/// Where to read this node's disk sync times and network round-trip times.
+/// Where to read this node's disk sync times, and its peers' reports and round-trip times.
 #[derive(Clone, Copy)]
 pub(crate) struct Gauges<'a> {
     pub(crate) journal: Option<&'a Journal>,
-    pub(crate) round_trips: &'a RoundTrips,
+    pub(crate) peers: &'a Peers,
 }
 
 #[derive(Debug, Default)]
@@ -43,11 +32,6 @@ pub(crate) struct Policy {
     is_off: bool,
     /// Recent client activity. Updated on every tick, whether or not this node is the leader.
     traffic: Traffic,
-    /// Each peer's latest periodic report, indexed by slot. Cleared when the link opens or closes.
-    peers: [Option<Peer>; SLOT_COUNT_MAX],
-    /// The slot of the last peer that was the leader, and the time until which hand-overs avoid it.
-    /// Cleared when the link to it opens or closes.
-    predecessor: Option<(u8, Instant)>,
 
     /// How long followers have spent redirecting clients since a client last reached this leader,
     /// or since [`Self::reset_elapsed`].
@@ -79,28 +63,6 @@ impl Policy {
 
     pub(crate) const fn step_downs(&self) -> StepDowns {
         self.step_downs
-    }
-
-    pub(crate) fn record_report(&mut self, report: &MemberReport, differs: bool, now: Instant) {
-        let slot = report.node.slot();
-        self.peers[usize::from(slot)] = Some(Peer {
-            slot,
-            fitness: report.fitness,
-            is_disk_failing: report.is_disk_failing,
-            has_other_settings: differs,
-            reported_at: now,
-        });
-    }
-
-    /// Forgets what is known about a slot, because its process may have ended.
-    pub(crate) fn forget(&mut self, slot: u8) {
-        self.peers[usize::from(slot)] = None;
-        self.predecessor.take_if(|(predecessor, _)| *predecessor == slot);
-    }
-
-    /// Records that `slot` has been the leader until now, so that hand-overs avoid it for a while.
-    pub(crate) fn record_predecessor(&mut self, slot: u8, now: Instant) {
-        self.predecessor = Some((slot, now.after(PREDECESSOR_TIME)));
     }
 
     pub(crate) fn record_operator_step_down(&mut self, now: Instant) {
@@ -149,36 +111,38 @@ impl Policy {
         now: Instant,
     ) -> Option<Reason> {
         let slowness = self.slowness(own, now);
-        self.advance_elapsed(slowness.is_some(), now);
+        self.advance_elapsed(slowness.is_some(), own.peers, now);
         if self.is_off {
             return None;
         }
 
-        if self.misses_clients(now) && self.try_step_down(Reason::Unreachable, &keeps_up, now) {
+        if self.misses_clients(own.peers, now)
+            && self.try_step_down(Reason::Unreachable, own.peers, &keeps_up, now)
+        {
             return Some(Reason::Unreachable);
         }
         if let Some(reason) = slowness
             && self.slow_elapsed >= SLOW_TIME_MAX
-            && !self.is_pausing(now)
+            && !self.is_pausing(own.peers, now)
         {
-            return self.try_step_down(reason, &keeps_up, now).then_some(reason);
+            return self.try_step_down(reason, own.peers, &keeps_up, now).then_some(reason);
         }
         None
     }
 
-    fn advance_elapsed(&mut self, is_slow: bool, now: Instant) {
+    fn advance_elapsed(&mut self, is_slow: bool, peers: &Peers, now: Instant) {
         let passed = self.ticked_at.until(now).min(TICK_TIME_MAX);
         self.ticked_at = now;
-        if self.reported(now).any(|fitness| fitness.is_redirecting) {
+        if reported(peers, now).any(|fitness| fitness.is_redirecting) {
             self.unreachable_elapsed += passed;
         }
         self.slow_elapsed = if is_slow { self.slow_elapsed + passed } else { Duration::ZERO };
     }
 
     /// Whether followers keep sending clients to this leader, and none arrives.
-    pub(crate) fn misses_clients(&self, now: Instant) -> bool {
+    pub(crate) fn misses_clients(&self, peers: &Peers, now: Instant) -> bool {
         self.unreachable_elapsed >= UNREACHABLE_TIME_MAX
-            && self.reported(now).any(|fitness| fitness.is_redirecting)
+            && reported(peers, now).any(|fitness| fitness.is_redirecting)
     }
 
     /// Records a step-down and the eligible successors. Returns `false`, and records nothing, if no
@@ -186,11 +150,12 @@ impl Policy {
     fn try_step_down(
         &mut self,
         reason: Reason,
+        peers: &Peers,
         keeps_up: impl Fn(u8) -> bool,
         now: Instant,
     ) -> bool {
         let mut excluded = [true; SLOT_COUNT_MAX];
-        for (slot, fitness) in self.candidates(now) {
+        for (slot, fitness) in candidates(peers, now) {
             excluded[usize::from(slot)] =
                 !(self.would_lead_better(reason, fitness) && keeps_up(slot));
         }
@@ -231,21 +196,21 @@ impl Policy {
     }
 
     /// Ranks each slot as a successor. Older releases aren't penalised for what they don't report.
-    pub(crate) fn ranks(&self, now: Instant) -> Ranks {
-        let most = self.reported(now).map(|fitness| fitness.connection_count).max().unwrap_or(0);
-        let fastest = self.reported(now).map(commit_time).min().unwrap_or_default();
-        let avoided = self.predecessor.filter(|(_, until)| now < *until);
+    pub(crate) fn ranks(&self, peers: &Peers, now: Instant) -> Ranks {
+        let most = reported(peers, now).map(|fitness| fitness.connection_count).max().unwrap_or(0);
+        let fastest = reported(peers, now).map(commit_time).min().unwrap_or_default();
 
         std::array::from_fn(|slot| {
-            let peer = self.peers[slot];
-            let fitness = self.peers[slot].and_then(|peer| peer.fitness);
+            let peer = peers.get(slot);
+            let report = peer.and_then(|peer| peer.report.as_ref());
+            let fitness = report.and_then(|report| report.fitness);
 
             // The criteria, most important first.
             let merits = [
-                peer.is_none_or(|peer| !peer.is_disk_failing),
-                avoided.is_none_or(|(predecessor, _)| usize::from(predecessor) != slot),
+                report.is_none_or(|report| !report.is_disk_failing),
+                peer.is_none_or(|peer| !peer.is_avoided(now)),
                 fitness.is_none_or(|fitness| is_reached(fitness, most)),
-                peer.is_none_or(|peer| !peer.has_other_settings),
+                report.is_none_or(|report| !report.has_other_settings),
                 fitness.is_none_or(|fitness| !is_clearly_slower(commit_time(fitness), fastest)),
                 fitness.is_none_or(|fitness| !fitness.declines),
             ];
@@ -263,38 +228,36 @@ impl Policy {
         let sync =
             own.journal.map_or(Duration::ZERO, |journal| journal.recent_syncs().at_least(now));
         let round_trip = self.round_trip(own, now)?;
-        let better = self.candidates(now).map(|(_, fitness)| commit_time(fitness)).min()?;
+        let better = candidates(own.peers, now).map(|(_, fitness)| commit_time(fitness)).min()?;
         let reason = Reason::Slow { sync, round_trip, better };
         is_clearly_slower(sync + round_trip, better).then_some(reason)
     }
 
     fn round_trip(&self, own: Gauges<'_>, now: Instant) -> Option<Duration> {
-        let working = self.peers(now).filter(|peer| !peer.is_disk_failing);
-        own.round_trips.to_majority(working.map(|peer| peer.slot), self.traffic.is_busy())
+        let working = recent(own.peers, now).filter(|(_, report)| !report.is_disk_failing);
+        own.peers.round_trip_to_majority(working.map(|(slot, _)| slot), self.traffic.is_busy())
     }
 
-    fn is_pausing(&self, now: Instant) -> bool {
-        now < self.was_slow_until || self.reported(now).any(|fitness| fitness.was_slow)
+    fn is_pausing(&self, peers: &Peers, now: Instant) -> bool {
+        now < self.was_slow_until || reported(peers, now).any(|fitness| fitness.was_slow)
     }
+}
 
-    fn peers(&self, now: Instant) -> impl Iterator<Item = &Peer> {
-        self.peers
-            .iter()
-            .flatten()
-            .filter(move |peer| peer.reported_at.until(now) < FITNESS_TIME_MAX)
-    }
+/// The reports that are recent enough to judge their senders by.
+fn recent(peers: &Peers, now: Instant) -> impl Iterator<Item = (u8, &PeriodicReport)> {
+    peers.reports().filter(move |(_, report)| report.received_at.until(now) < FITNESS_TIME_MAX)
+}
 
-    fn reported(&self, now: Instant) -> impl Iterator<Item = Fitness> {
-        self.peers(now).filter_map(|peer| peer.fitness)
-    }
+fn reported(peers: &Peers, now: Instant) -> impl Iterator<Item = Fitness> {
+    recent(peers, now).filter_map(|(_, report)| report.fitness)
+}
 
-    /// The followers that are eligible to take over in an automatic step-down.
-    fn candidates(&self, now: Instant) -> impl Iterator<Item = (u8, Fitness)> {
-        let sound =
-            self.peers(now).filter(|peer| !peer.is_disk_failing && !peer.has_other_settings);
-        let reporting = sound.filter_map(|peer| Some((peer.slot, peer.fitness?)));
-        reporting.filter(|(_, fitness)| fitness.commit_microseconds.is_some())
-    }
+/// The followers that are eligible to take over in an automatic step-down.
+fn candidates(peers: &Peers, now: Instant) -> impl Iterator<Item = (u8, Fitness)> {
+    recent(peers, now)
+        .filter(|(_, report)| !report.is_disk_failing && !report.has_other_settings)
+        .filter_map(|(slot, report)| Some((slot, report.fitness?)))
+        .filter(|(_, fitness)| fitness.commit_microseconds.is_some())
 }
 
 fn commit_time(fitness: Fitness) -> Duration {

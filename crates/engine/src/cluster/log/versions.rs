@@ -5,7 +5,7 @@
 //! So a leader writes an operation of a newer version only after the log contains the agreement on
 //! that version, and from then on it admits no older process.
 
-use crate::peer::hello::{PEER_VERSION, PeerProcess};
+use crate::peer::hello::PEER_VERSION;
 use std::collections::BTreeMap;
 use ticketing_raft_log::{Membership, NodeId};
 
@@ -24,12 +24,10 @@ pub(crate) const VERSION_SINCE: u16 = 5;
 /// From this version on, leases can be renewed.
 pub(crate) const VERSION_LONG_HOLDS: u16 = 5;
 
-/// Tracks the protocol versions of this node's peers.
+/// Tracks the protocol versions of the members.
 #[derive(Debug)]
 pub(crate) struct Versions {
     own: u16,
-    /// The process at the other end of the link to each slot.
-    linked: Vec<Option<PeerProcess>>,
     /// The members' versions, recorded from their Raft messages while this node leads a cluster on
     /// an older version than its own. They can't go down, because an older version never resumes a
     /// member.
@@ -37,40 +35,13 @@ pub(crate) struct Versions {
 }
 
 impl Versions {
-    pub(crate) fn new(slot_count: u8) -> Self {
-        let linked = vec![None; usize::from(slot_count)];
-        Self { own: PEER_VERSION, linked, nodes: BTreeMap::new() }
+    pub(crate) const fn new() -> Self {
+        Self { own: PEER_VERSION, nodes: BTreeMap::new() }
     }
 
-    pub(crate) fn set_link(&mut self, slot: u8, process: Option<PeerProcess>) {
-        let released =
-            |version| if version < VERSION_WITHDRAWALS { VERSION_FIRST } else { version };
-        self.linked[usize::from(slot)] =
-            process.map(|process| PeerProcess { version: released(process.version), ..process });
-    }
-
-    /// Whether the process linked at `slot` runs protocol version 1. Such a process sends no
-    /// reports, so as a follower it is only heard by its leader.
-    pub(crate) fn is_quiet(&self, slot: u8) -> bool {
-        self.linked[usize::from(slot)].is_some_and(|process| process.version == VERSION_FIRST)
-    }
-
-    /// Whether this node has a link to the process, and its version supports the durable log.
-    pub(crate) fn is_durable(&self, slot: u8, incarnation: u64) -> bool {
-        self.of_process(slot, incarnation) >= Some(VERSION_DURABLE)
-    }
-
-    /// The version of a process, if this node has a link to it.
-    fn of_process(&self, slot: u8, incarnation: u64) -> Option<u16> {
-        let process = self.linked.get(usize::from(slot)).copied().flatten();
-        process.filter(|process| process.incarnation == incarnation).map(|process| process.version)
-    }
-
-    /// Records the version of a linked process that has sent a message as the member `node`.
-    pub(crate) fn record_sender(&mut self, slot: u8, incarnation: u64, node: NodeId) {
-        if let Some(version) = self.of_process(slot, incarnation) {
-            self.nodes.insert(node, version);
-        }
+    /// Records the version of a process that has sent a message as the member `node`.
+    pub(crate) fn record(&mut self, node: NodeId, version: u16) {
+        self.nodes.insert(node, version);
     }
 
     /// The newest version that all other members and this node know. It is 1 if a member's version
@@ -80,24 +51,6 @@ impl Versions {
         let others = all.filter(|node| **node != own);
         let version_of = |node| self.nodes.get(node).copied().unwrap_or(VERSION_FIRST);
         others.map(version_of).min().unwrap_or(VERSION_FIRST).min(self.own)
-    }
-
-    pub(crate) fn knows(&self, slot: u8, incarnation: u64, version: u16) -> bool {
-        self.of_process(slot, incarnation).unwrap_or(VERSION_FIRST) >= version
-    }
-
-    /// Whether this node and a linked process in every other slot know a version.
-    pub(crate) fn is_known_everywhere(&self, version: u16) -> bool {
-        let others = self.linked.iter().flatten().filter(|process| process.version >= version);
-        self.own >= version && others.count() + 1 >= self.linked.len()
-    }
-
-    /// The slots whose linked process does not know a version.
-    pub(crate) fn slots_below(&self, version: u16) -> Vec<u8> {
-        let is_below =
-            |process: Option<PeerProcess>| process.is_some_and(|process| process.version < version);
-        let slots = (0..).zip(&self.linked);
-        slots.filter(|(_, process)| is_below(**process)).map(|(slot, _)| slot).collect()
     }
 
     /// The newest version that this process knows.

@@ -115,7 +115,7 @@ impl Node {
     ) {
         let has_changed = self.leader_slot != leader_slot;
         if let Some(former) = self.other_leader() {
-            self.policy.record_predecessor(former.get(), now);
+            self.peers.record_predecessor(former.get(), now);
         }
         self.leader_slot = leader_slot;
 
@@ -130,7 +130,7 @@ impl Node {
 
         if has_changed {
             self.redirects.record_leader_change();
-            self.next_report = now;
+            self.reports.send_soon();
             for session in sessions.ids() {
                 sessions.post(session, self.leader_reply());
             }
@@ -164,12 +164,12 @@ impl Node {
             return self.policy.reset_elapsed();
         };
         // Keep the ranks current, because the Raft log starts its own transfer if the disk hangs.
-        log.rank_successors(self.policy.ranks(now));
+        log.rank_successors(self.policy.ranks(&self.peers, now));
         let is_handing_over = self.hand_over.stage() != Stage::Inactive;
         if is_handing_over || self.drain.is_on() || log.is_changing_members() {
             return self.policy.reset_elapsed();
         }
-        let own = Gauges { journal: self.journal.as_ref(), round_trips: &self.round_trips };
+        let own = Gauges { journal: self.journal.as_ref(), peers: &self.peers };
         let keeps_up = |slot| log.lag_entries(slot).is_some_and(|lag| lag <= READY_LAG_ENTRIES_MAX);
         if let Some(reason) = self.policy.tick(own, keeps_up, now) {
             self.events.push(NodeEvent::SteppingDown(reason));
@@ -194,8 +194,8 @@ impl Node {
         }
         let Some(log) = &mut self.log else { return false };
 
-        log.rank_successors(self.policy.ranks(now));
-        let patience = SUCCESSOR_WAIT_TIME_MAX + self.round_trips.longest();
+        log.rank_successors(self.policy.ranks(&self.peers, now));
+        let patience = SUCCESSOR_WAIT_TIME_MAX + self.peers.longest_round_trip();
         let patience = log.is_best_successor_behind().then_some(patience);
         let is_quiet = self.leadership.as_ref().map(|own| own.proposals().count() == 0);
 

@@ -5,6 +5,7 @@ use crate::cluster::health::drain::DrainWait;
 use crate::cluster::health::drain_request::{
     DrainOutcome, DrainRequest, Lead, next_order, order_for,
 };
+use crate::cluster::health::peers::Peer;
 use crate::peer::message::{DrainOrder, DrainReport, MemberReport};
 use std::time::Duration;
 use ticketing_lock_core::{Command, Instant};
@@ -14,7 +15,7 @@ impl Node {
     /// Asks the cluster to start or cancel a drain. On a single server, this takes effect at once.
     pub(super) fn request_drain(&mut self, is_on: bool, time_max: Duration, now: Instant) {
         if self.single.is_some() {
-            return self.follow_drain_order(next_order(self.drain.order(), is_on, 0), now);
+            return self.follow_drain_order(next_order(self.drain.order(), is_on, 0));
         }
         let slot_count = self.settings.bootstrap.slot_count;
         let mut request = DrainRequest::new(is_on, slot_count, now, now.after(time_max));
@@ -22,7 +23,7 @@ impl Node {
             request.inherit_commands(earlier);
         }
         self.drain_request = Some(request);
-        self.next_report = now;
+        self.reports.send_soon();
     }
 
     pub(super) fn drain_outcome(&self, is_on: bool, now: Instant) -> Option<DrainOutcome> {
@@ -37,15 +38,16 @@ impl Node {
         else {
             return;
         };
+        let lead = Lead { slot, term };
         let clock = self.settings.bootstrap.unix_milliseconds(now);
-        if let Some(order) = request.advance(&self.drain, Lead { slot, term }, clock, now) {
-            self.follow_drain_order(order, now);
+        if let Some(order) = request.advance(&self.drain, &self.peers, lead, clock, now) {
+            self.follow_drain_order(order);
         }
         let report = self.drain_report(now);
         if report != before {
-            self.next_report = now;
+            self.reports.send_soon();
         }
-        self.fulfil_drain_request(report, now);
+        self.fulfil_drain_request(report);
     }
 
     pub(super) fn drain_report(&self, now: Instant) -> DrainReport {
@@ -70,22 +72,22 @@ impl Node {
             );
         }
         if let Some(drain) = report.drain {
-            self.fulfil_drain_request(drain, now);
+            self.fulfil_drain_request(drain);
         }
     }
 
-    fn fulfil_drain_request(&mut self, report: DrainReport, now: Instant) {
+    fn fulfil_drain_request(&mut self, report: DrainReport) {
         if let Some(log) = &self.log
             && self.is_leader()
             && let Some(order) = order_for(report, self.drain.order(), log.term())
         {
-            self.follow_drain_order(order, now);
+            self.follow_drain_order(order);
         }
     }
 
-    pub(super) fn follow_drain_order(&mut self, order: DrainOrder, now: Instant) {
+    pub(super) fn follow_drain_order(&mut self, order: DrainOrder) {
         if self.drain.follow(order) {
-            self.next_report = now;
+            self.reports.send_soon();
             // Remove all waiters, or a contended key would keep being granted during the drain.
             if order.is_on {
                 self.enqueue(Command::ClearWaiters);
@@ -108,8 +110,7 @@ impl Node {
 
     /// The slots whose nodes run a release that is too old to support drains.
     pub(super) fn slots_without_drain(&self) -> Vec<u8> {
-        let is_old = |slot: &u8| self.drain.is_old(*slot) || self.versions.is_quiet(*slot);
-        (0..self.settings.bootstrap.slot_count).filter(is_old).collect()
+        self.peers.slots_where(Peer::cannot_drain)
     }
 
     /// What a drain still waits for. `None` if no lock is held, and none can be granted.
@@ -123,7 +124,7 @@ impl Node {
         } else if table.grant_count() > 0 {
             Some(DrainWait::Locks(table.grant_count()))
         } else {
-            self.drain.wait(now)
+            self.drain.wait(&self.peers, now)
         }
     }
 }

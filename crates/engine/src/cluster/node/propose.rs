@@ -105,7 +105,9 @@ impl Locks for Node {
         if self.drain.is_on() && matches!(operation, Operation::Acquire { .. }) {
             return Admission::Never(ErrorCode::NotActive);
         }
-        let fits = self.capacity.fits_everywhere(operation, self.log.as_ref(), &self.replica);
+        let rooms = self.peers.iter().filter_map(|peer| peer.room);
+        let fits =
+            self.capacity.fits_everywhere(operation, self.log.as_ref(), &self.replica, rooms);
         if fits { Admission::Now } else { Admission::Busy }
     }
 
@@ -163,7 +165,8 @@ impl Locks for Node {
         // `BadKey` (`E` 1) makes a client give up on a new long hold. If the cluster is about to
         // agree on a version with long holds, reply `NotActive` instead, so that the client
         // retries.
-        let is_coming = self.versions.is_known_everywhere(VERSION_LONG_HOLDS);
+        let is_coming = self.versions.own() >= VERSION_LONG_HOLDS
+            && self.peers.all_support(|version| version >= VERSION_LONG_HOLDS);
         Admission::Never(if is_coming { ErrorCode::NotActive } else { ErrorCode::BadKey })
     }
 
@@ -374,7 +377,7 @@ impl Node {
         if self.is_leader() {
             self.end_orphan(orphan);
         } else {
-            self.next_report = Instant::from_nanos(0);
+            self.reports.send_soon();
         }
     }
 

@@ -1,7 +1,7 @@
 //! Gives the simulation access to a node's private state.
 
 use super::{Node, NodeSettings};
-use crate::cluster::health::round_trips::RoundTrips;
+use crate::cluster::health::peers::Peers;
 use crate::cluster::leader::hand_over::HandOver;
 use crate::cluster::leader::leadership::Leadership;
 use crate::cluster::log::replica::Replica;
@@ -9,7 +9,7 @@ use crate::cluster::log::versions::Versions;
 use crate::cluster::membership::bootstrap::Bootstrap;
 use crate::cluster::membership::lineage::Lineages;
 use crate::peer::message::DrainOrder;
-use ticketing_lock_core::{Command, Instant};
+use ticketing_lock_core::Command;
 use ticketing_raft_log::{NodeId, Output, RaftLog};
 
 pub(crate) struct View<'a> {
@@ -24,7 +24,7 @@ pub(crate) struct View<'a> {
     pub(crate) leader_slot: Option<u8>,
     pub(crate) leadership: Option<&'a Leadership>,
     pub(crate) hand_over: &'a HandOver,
-    pub(crate) round_trips: &'a RoundTrips,
+    pub(crate) peers: &'a Peers,
     pub(crate) is_up_to_date: bool,
 }
 
@@ -34,7 +34,6 @@ pub(crate) struct ViewMut<'a> {
     pub(crate) replica: &'a mut Replica,
     pub(crate) out: &'a mut Output,
     pub(crate) hand_over: &'a mut HandOver,
-    pub(crate) next_report: &'a mut Instant,
 }
 
 pub(crate) fn view(node: &Node) -> View<'_> {
@@ -50,14 +49,18 @@ pub(crate) fn view(node: &Node) -> View<'_> {
         leader_slot: node.leader_slot,
         leadership: node.leadership.as_ref(),
         hand_over: &node.hand_over,
-        round_trips: &node.round_trips,
+        peers: &node.peers,
         is_up_to_date: node.is_up_to_date(),
     }
 }
 
 pub(crate) fn view_mut(node: &mut Node) -> ViewMut<'_> {
-    let Node { versions, log, replica, out, hand_over, next_report, .. } = node;
-    ViewMut { versions, log: log.as_mut(), replica, out, hand_over, next_report }
+    let Node { versions, log, replica, out, hand_over, .. } = node;
+    ViewMut { versions, log: log.as_mut(), replica, out, hand_over }
+}
+
+pub(crate) const fn report_soon(node: &mut Node) {
+    node.reports.send_soon();
 }
 
 pub(crate) fn enqueue(node: &mut Node, command: Command<'_>) {

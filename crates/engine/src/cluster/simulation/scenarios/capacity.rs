@@ -1,10 +1,10 @@
 //! Nodes with different amounts of memory.
 
 use super::orphans::started;
+use crate::cluster::node::view;
 use crate::cluster::simulation::world::Simulation;
 use crate::limits::KEY_MEMORY_SIZE_BYTES;
 use crate::requests::locks::Locks;
-use ticketing_lock_core::Instant;
 use ticketing_raft_log::limits::LOG_SIZE_BYTES_MAX;
 use ticketing_test_models::network::LinkState;
 use ticketing_wire_codec::limits::REQUEST_SIZE_BYTES_MAX;
@@ -143,7 +143,7 @@ fn keys_that_a_follower_has_not_applied_yet_count_against_its_memory() {
         let _ = simulation.turn_of(leader, session, &frames);
         simulation.run(5_000);
         let follower = simulation.slots[usize::from(small)].as_mut().expect("lives");
-        *follower.view_mut().next_report = Instant::from_nanos(0);
+        view::report_soon(&mut follower.engine.locks);
         simulation.run(20_000);
     }
     simulation.heal_link(leader, small);

@@ -16,7 +16,7 @@ fn elections_follow_the_measured_distance() {
         simulation.run(START_MICROSECONDS);
         let measured = ROUND_TRIP_MICROSECONDS * 9 / 10..ROUND_TRIP_MICROSECONDS * 5 / 4;
         for process in simulation.slots.iter().flatten() {
-            let longest = process.view().round_trips.longest();
+            let longest = process.view().peers.longest_round_trip();
             // On the process's own clock.
             let is_right = measured.contains(&(longest.as_micros() as u64));
             assert!(is_right, "seed {seed}: {longest:?}");

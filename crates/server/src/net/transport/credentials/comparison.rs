@@ -145,7 +145,7 @@ fn hash_set(members: impl Iterator<Item = blake3::Hash>) -> blake3::Hash {
 pub(crate) struct Differences(Vec<(u8, Vec<&'static str>)>);
 
 impl Differences {
-    pub(crate) fn of(ComparedSettings { own, others, .. }: &ComparedSettings) -> Self {
+    pub(crate) fn of(ComparedSettings { own, others }: &ComparedSettings) -> Self {
         let slots = (0..).zip(others).map(|(slot, other)| {
             let has_same_key = own.first() == other.first();
             let pairs = own.iter().zip(other).zip(COMPARED);
@@ -232,12 +232,8 @@ mod tests {
     /// The status beside a node that reports so many numbers, of which these are different.
     fn status(count: usize, different: &[usize]) -> String {
         let other = (0..count).map(|at| different.contains(&at).into()).collect();
-        Differences::of(&ComparedSettings {
-            own: vec![0; COMPARED.len()],
-            others: vec![other],
-            client_facing: client_facing_flags(),
-        })
-        .to_string()
+        Differences::of(&ComparedSettings { own: vec![0; COMPARED.len()], others: vec![other] })
+            .to_string()
     }
 
     #[test]
