@@ -27,7 +27,7 @@ pub(super) const OF_CLUSTER: &[Mutant] = &[
         name: "joiner-admitted-while-old-process-lives",
         package: ENGINE,
         file: "cluster/leader/admissions.rs",
-        right: "log.status().members.iter().any(lives)",
+        right: "own.log.status().members.iter().any(lives)",
         wrong: "false",
     },
     Mutant {
@@ -55,7 +55,7 @@ pub(super) const OF_CLUSTER: &[Mutant] = &[
         name: "group-not-checked",
         package: ENGINE,
         file: "cluster/node/members.rs",
-        right: "if «group == self.epoch.group()»",
+        right: "if «group == epoch.group()»",
         wrong: "true",
     },
     Mutant {
@@ -69,7 +69,7 @@ pub(super) const OF_CLUSTER: &[Mutant] = &[
         name: "incarnation-of-joiner-not-checked",
         package: ENGINE,
         file: "cluster/node/members.rs",
-        right: "if «self.peers[slot].is_linked(incarnation)» {",
+        right: "if «self.peers[slot].is_linked(incarnation)»\n",
         wrong: "true",
     },
     Mutant {
@@ -235,7 +235,7 @@ pub(super) const OF_CLUSTER: &[Mutant] = &[
         name: "next-epoch-grants-at-once",
         package: ENGINE,
         file: "cluster/node/propose.rs",
-        right: "Role::Leader if «self.replica.has_old_leases()»",
+        right: "Role::Leader if «self.replica().has_old_leases()»",
         wrong: "false",
     },
     Mutant {

@@ -63,7 +63,7 @@ pub(super) const OF_REDIRECTS: &[Mutant] = &[
         name: "cut-off-by-old-leases",
         package: ENGINE,
         file: "cluster/node/propose.rs",
-        right: "!self.replica.has_old_leases()",
+        right: "!self.replica().has_old_leases()",
         wrong: "true",
     },
     Mutant {

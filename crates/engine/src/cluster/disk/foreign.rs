@@ -76,11 +76,10 @@ fn restore(
         _ => return None,
     };
 
-    replica.set_time(end);
     let mut later = entries.iter().filter(|entry| entry.index > applied);
     let fits = later.all(|&Entry { index, term, ref payload }| match payload {
         Payload::Data(data) => {
-            replica.replay(Applied { index, term, proposal: None, data }, memory_left())
+            replica.at(end).replay(Applied { index, term, proposal: None, data }, memory_left())
         }
         Payload::Membership(_) => true,
     });

@@ -5,7 +5,7 @@
 
 use super::files::{FileId, Files, Side};
 use super::job::{Job, Step};
-use super::marker::Member;
+use super::marker::SavedMember;
 use super::open::{OpenSettings, open};
 use super::record::{HEAD_SIZE_BYTES, Record, Snapshot};
 use super::simulated::{Directory, SimulatedFiles};
@@ -63,7 +63,7 @@ pub(super) fn sample() -> Vec<Job> {
     let data = replica.continue_snapshot().expect("the table is empty");
     let snapshot = Snapshot { meta: log.pin(), form: Stored::Timed, time: NOW };
     let first = Record { write: log.take_write_after_pin(), ..record(0) };
-    let member = Member { group: 5, node, epoch_start: EpochStart::default() };
+    let member = SavedMember { group: 5, node, epoch_start: EpochStart::default() };
     let begin = [
         Step::Piece { offset: 0, bytes: data.clone() },
         Step::Switch { record: first, snapshot, data, member },

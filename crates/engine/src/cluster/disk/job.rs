@@ -1,6 +1,6 @@
 //! The jobs that a node hands to its disk thread, and their outcomes.
 
-use super::marker::{Marker, Member};
+use super::marker::{Marker, SavedMember};
 use super::record::{Record, Snapshot};
 use bytes::Bytes;
 
@@ -20,7 +20,7 @@ pub(super) enum Step {
     Record { record: Record, checks_directory: bool },
     /// Switches to the other log file, which starts from the snapshot that the preceding `Piece`
     /// steps wrote. If there is no log yet, this creates one for `member`.
-    Switch { record: Record, snapshot: Snapshot, data: Bytes, member: Member },
+    Switch { record: Record, snapshot: Snapshot, data: Bytes, member: SavedMember },
 }
 
 /// The result of a job that has not failed.

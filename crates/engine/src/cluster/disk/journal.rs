@@ -2,11 +2,12 @@
 //! arrive meanwhile go into the next record (group commit).
 
 use super::job::{Job, Outcome, Step};
-use super::marker::{Marker, MarkerState, Member};
+use super::marker::{Marker, MarkerState, SavedMember};
 use super::record::{Record, Snapshot};
 use super::store::Sizes;
 use super::sync_times::SyncTimes;
 use crate::cluster::log::replica::Replica;
+use crate::cluster::membership::member::Member;
 use crate::limits::{DISK_LOOK_PAUSE, DISK_LOOK_PAUSE_WITH_LOCKS, DISK_RETRY_PAUSE, DISK_TIME_MAX};
 use crate::requests::histogram::Histogram;
 use bytes::Bytes;
@@ -55,7 +56,7 @@ pub(crate) struct Journal {
     /// Nanoseconds to add (wrapping) to this process's clock to get the member's total running time
     /// across restarts.
     time_offset: u64,
-    member: Option<Member>,
+    member: Option<SavedMember>,
     /// The marker to write before anything else.
     pending_marker: Option<MarkerState>,
     is_marker_unwritten: bool,
@@ -115,7 +116,7 @@ impl Journal {
 
     /// Continues an existing log after its `last` record. The member's running time resumes from
     /// that record, so downtime doesn't count.
-    pub(super) fn resuming(self, member: Member, last: &Record, now: Instant) -> Self {
+    pub(super) fn resuming(self, member: SavedMember, last: &Record, now: Instant) -> Self {
         Self {
             member: Some(member),
             can_append: true,
@@ -148,7 +149,7 @@ impl Journal {
     }
 
     /// Begins the log of a member that bootstraps the cluster.
-    pub(crate) fn bootstrap(&mut self, member: Member, now: Instant) {
+    pub(crate) fn bootstrap(&mut self, member: SavedMember, now: Instant) {
         self.member = Some(member);
         self.is_log_starting = true;
         self.checkpoint = Checkpoint::Due(now);
@@ -156,7 +157,7 @@ impl Journal {
 
     /// Abandons any earlier log when this process is admitted as `member`. The new log starts with
     /// the first snapshot from the leader.
-    pub(crate) fn join(&mut self, member: Member) {
+    pub(crate) fn join(&mut self, member: SavedMember) {
         self.mark(MarkerState::Retired, member.epoch_start.token_floor);
         self.member = Some(member);
     }
@@ -173,10 +174,10 @@ impl Journal {
 
     /// Schedules an empty final record for shutdown. Recovery discards an invalid last record as a
     /// torn write, so acknowledged entries shouldn't be left in that position.
-    pub(crate) fn close(&mut self, log: Option<&mut Log>, replica: &mut Replica) {
+    pub(crate) fn close(&mut self, member: Option<&mut Member>) {
         if !std::mem::replace(&mut self.is_closing, true) {
             self.is_directory_check_due = true;
-            self.postpone_checkpoint(log, replica, Checkpoint::None);
+            self.postpone_checkpoint(member, Checkpoint::None);
         }
     }
 
@@ -223,7 +224,7 @@ impl Journal {
 
     /// Schedules the retries, directory checks and snapshots that are due, and exports one slice of
     /// the snapshot in progress.
-    pub(crate) fn tick(&mut self, log: Option<&mut Log>, replica: &mut Replica, now: Instant) {
+    pub(crate) fn tick(&mut self, member: Option<&mut Member>, now: Instant) {
         self.disk = match std::mem::replace(&mut self.disk, Disk::Idle) {
             // Don't retry the job, because the pending marker supersedes it.
             Disk::Pausing(..) if self.pending_marker.is_some() => Disk::Idle,
@@ -231,11 +232,11 @@ impl Journal {
             other => other,
         };
 
-        let has_locks = replica.table().grant_count() > 0;
+        let has_locks = member.as_ref().is_some_and(|own| own.replica.table().grant_count() > 0);
         let pause = if has_locks { DISK_LOOK_PAUSE_WITH_LOCKS } else { DISK_LOOK_PAUSE };
         self.is_directory_check_due |= now >= self.directory_checked_at.after(pause);
 
-        let Some(log) = log else { return };
+        let Some(Member { log, replica, .. }) = member else { return };
         log.set_disk_delay(self.delay(now));
 
         if matches!(self.checkpoint, Checkpoint::Due(at) if now >= at) && self.may_export(log) {
@@ -278,13 +279,8 @@ impl Journal {
 
     /// Returns the next job, if there is one and the disk is free. The caller must report its
     /// result with [`Self::finish`].
-    pub(crate) fn take_job(
-        &mut self,
-        log: Option<&mut Log>,
-        replica: &Replica,
-        now: Instant,
-    ) -> Option<Job> {
-        if !self.has_job(log.as_deref()) {
+    pub(crate) fn take_job(&mut self, member: Option<&mut Member>, now: Instant) -> Option<Job> {
+        if !self.has_job(member.as_ref().map(|member| &member.log)) {
             return None;
         }
         self.unanswered_since.get_or_insert(now);
@@ -295,13 +291,14 @@ impl Journal {
         let token_floor = self.token_floor;
         Some(Job(match self.pending_marker.take() {
             Some(state) => Step::Marker(Marker::new(slot, token_floor, state)),
-            None => self.next_step(log.expect("the other jobs are those of a log"), replica, now),
+            None => self.next_step(member.expect("the other jobs are those of a log"), now),
         }))
     }
 
     /// Chooses the next write, alternating between log records and snapshot pieces if both are
     /// pending.
-    fn next_step(&mut self, log: &mut Log, replica: &Replica, now: Instant) -> Step {
+    fn next_step(&mut self, member: &mut Member, now: Instant) -> Step {
+        let Member { log, replica, .. } = member;
         let is_record_next = std::mem::take(&mut self.was_piece_last) && self.wants_record(log);
         match std::mem::replace(&mut self.checkpoint, Checkpoint::None) {
             Checkpoint::Writing { snapshot, data, offset } if offset == data.len() => {
@@ -345,8 +342,7 @@ impl Journal {
         &mut self,
         job: Job,
         result: Result<Outcome, String>,
-        log: Option<&mut Log>,
-        replica: &mut Replica,
+        member: Option<&mut Member>,
         now: Instant,
     ) -> bool {
         let Disk::Busy(since) = std::mem::replace(&mut self.disk, Disk::Idle) else {
@@ -361,7 +357,7 @@ impl Journal {
                 // The snapshot can wait, as long as the log file has space for more records.
                 if self.can_append && matches!(job.0, Step::Piece { .. }) {
                     self.unanswered_since = None;
-                    self.postpone_checkpoint(log, replica, Checkpoint::Due(retry_at));
+                    self.postpone_checkpoint(member, Checkpoint::Due(retry_at));
                 } else {
                     self.disk = Disk::Pausing(job, retry_at);
                 }
@@ -375,7 +371,7 @@ impl Journal {
                 wants_snapshot
             }
             Outcome::Moved => {
-                self.postpone_checkpoint(log, replica, Checkpoint::None);
+                self.postpone_checkpoint(member, Checkpoint::None);
                 self.can_append = false;
                 self.is_log_full = false;
                 self.unanswered_since = None;
@@ -431,13 +427,8 @@ impl Journal {
 
     /// Abandons the snapshot in progress and sets the checkpoint state to `next`. Does nothing if
     /// the log can't continue without that snapshot.
-    fn postpone_checkpoint(
-        &mut self,
-        log: Option<&mut Log>,
-        replica: &mut Replica,
-        next: Checkpoint,
-    ) {
-        let Some(log) = log else { return };
+    fn postpone_checkpoint(&mut self, member: Option<&mut Member>, next: Checkpoint) {
+        let Some(Member { log, replica, .. }) = member else { return };
         if !self.can_append {
             return;
         }

@@ -37,7 +37,7 @@ pub(crate) struct Marker {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum MarkerState {
     /// The node is a member, and its log has this id.
-    Member(Member, LogId),
+    Member(SavedMember, LogId),
     /// The node may help to bootstrap a new epoch, as in a forced recovery, until this Unix time.
     Permit { until_milliseconds: u64 },
     /// The node has promised to take part in a bootstrap round, and has not become a member since.
@@ -50,7 +50,7 @@ pub(crate) enum MarkerState {
 
 /// The member that a log belongs to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Member {
+pub(crate) struct SavedMember {
     pub(crate) group: u64,
     pub(crate) node: NodeId,
     pub(crate) epoch_start: EpochStart,
@@ -125,7 +125,7 @@ impl Marker {
         };
 
         let fields = match self.state {
-            MarkerState::Member(Member { group, node, epoch_start }, log_id) => Fields {
+            MarkerState::Member(SavedMember { group, node, epoch_start }, log_id) => Fields {
                 node: node.get(),
                 log_id: log_id.into(),
                 first_log_size_bytes: self.log_sizes[0],
@@ -165,7 +165,8 @@ impl Marker {
 
         let state = match fields.kind {
             kind::MEMBER => {
-                let member = Member { group, node: NodeId::from_u64(fields.node)?, epoch_start };
+                let member =
+                    SavedMember { group, node: NodeId::from_u64(fields.node)?, epoch_start };
                 MarkerState::Member(member, fields.log_id.try_into().ok()?)
             }
             kind::PERMIT => MarkerState::Permit { until_milliseconds: permit_until_milliseconds? },

@@ -44,7 +44,7 @@ mod tests;
 
 pub use files::{FileId, Files, Side};
 pub use job::{Job, Outcome};
-pub(crate) use marker::{MarkerState, Member};
+pub(crate) use marker::{MarkerState, SavedMember};
 pub use new_log::{Inheritance, write_new_log};
 pub use open::{Finding, OpenSettings, StartupState, is_newer_marker, open};
 pub use permit::{newest_token, permit};

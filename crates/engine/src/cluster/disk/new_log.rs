@@ -2,7 +2,7 @@
 //! server is a Raft group with one voter, so it needs no bootstrap.
 
 use super::files::Files;
-use super::marker::Member;
+use super::marker::SavedMember;
 use super::open::OpenSettings;
 use super::record::{Record, Snapshot};
 use super::store::Store;
@@ -60,7 +60,7 @@ pub fn write_new_log<F: Files>(
     let snapshot = Snapshot { meta, form: Stored::Timed, time };
     let epoch_start = EpochStart { token_floor: token_last, ..EpochStart::default() };
     // A single server has no peers to send its group id to, so any number will do.
-    let member = Member { group: settings.seed, node, epoch_start };
+    let member = SavedMember { group: settings.seed, node, epoch_start };
 
     let mut store = Store::new(files, settings.slot, settings.sizes, settings.log_id);
     store.write_piece(0, &data)?;

@@ -6,7 +6,7 @@
 //! sector that holds a token floor. Version 1 left only an empty marker.
 
 use super::files::{FileId, Files};
-use super::marker::{Member, SECTOR_SIZE_BYTES, checked_size};
+use super::marker::{SECTOR_SIZE_BYTES, SavedMember, checked_size};
 use super::record::{Record, Snapshot, membership};
 use crate::cluster::log::replica::snapshot_prefix;
 use crate::peer::convert::entry_from_wire;
@@ -22,7 +22,7 @@ pub(super) const FORMAT: u32 = 1;
 /// The state that a version 4 node saved when it stopped, converted into the snapshot and first
 /// record of a new log.
 pub(super) struct Stopped {
-    pub(super) member: Member,
+    pub(super) member: SavedMember,
     pub(super) record: Record,
     pub(super) snapshot: Snapshot,
     pub(super) data: Vec<u8>,
@@ -112,7 +112,8 @@ impl Stopped {
             old_lease_seconds,
             ..EpochStart::default()
         };
-        let member = Member { group: head.group, node: NodeId::from_u64(head.node)?, epoch_start };
+        let member =
+            SavedMember { group: head.group, node: NodeId::from_u64(head.node)?, epoch_start };
         let snapshot = Snapshot { meta, form: Stored::Timed, time };
         Some(Self { member, record, snapshot, data: file })
     }

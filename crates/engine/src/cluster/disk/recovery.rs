@@ -147,8 +147,8 @@ impl Recovery<'_> {
         if blake3::hash(&data) != base.checksum {
             return Err(DAMAGED);
         }
-        self.replica.set_time(base.snapshot.time);
-        match self.replica.load(&data, base.snapshot.form, self.memory_left) {
+        match self.replica.at(base.snapshot.time).load(&data, base.snapshot.form, self.memory_left)
+        {
             Ok(()) => Ok(()),
             Err(SnapshotFault::Memory) => Err(Failure::Error(OpenError::Memory(file))),
             Err(_) => Err(DAMAGED),
@@ -165,8 +165,8 @@ impl Recovery<'_> {
         let write = ticketing_raft_log::Write { entries, ..record.write };
         replay.add(write, record.time.as_nanos()).map_err(|_| INCONSISTENT)?;
         replay.apply(|entry, time| {
-            self.replica.set_time(Instant::from_nanos(time));
-            let fits = self.replica.replay(entry, (self.memory_left)());
+            let fits =
+                self.replica.at(Instant::from_nanos(time)).replay(entry, (self.memory_left)());
             if fits { Ok(()) } else { Err(Failure::Error(OpenError::Memory(FileId::Log(side)))) }
         })
     }

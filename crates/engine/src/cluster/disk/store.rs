@@ -4,7 +4,7 @@ use super::files::{FileId, Files, Side};
 use super::job::{Job, Outcome, Step};
 use super::log_file::Writer;
 use super::log_space::LogSpace;
-use super::marker::{LogId, Marker, MarkerState, Member, SECTOR_SIZE_BYTES};
+use super::marker::{LogId, Marker, MarkerState, SECTOR_SIZE_BYTES, SavedMember};
 use super::record::{BLOCK_SIZE_BYTES, Base, Record, Snapshot};
 use crate::limits::{LOG_FILE_SIZE_BYTES, LOG_SIZE_PER_STORED_SNAPSHOT, SNAPSHOT_PIECE_SIZE_BYTES};
 use std::io;
@@ -258,7 +258,7 @@ impl<F: Files> Store<F> {
         record: &Record,
         snapshot: &Snapshot,
         data: &[u8],
-        member: Member,
+        member: SavedMember,
     ) -> io::Result<(Marker, Writer)> {
         for side in Side::BOTH {
             let log = (FileId::Log(side), self.sizes.log_space_bytes(0));

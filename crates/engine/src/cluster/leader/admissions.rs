@@ -1,10 +1,9 @@
 //! Tracks the joining processes that a leader is admitting to the cluster.
 
-use crate::cluster::log::replica::Replica;
+use crate::cluster::membership::member::Member;
 use std::collections::BTreeMap;
-use ticketing_raft_log::{
-    MemberStatus, Membership, MembershipChange, NodeId, Output, ProposalId, RaftLog,
-};
+use ticketing_lock_core::Instant;
+use ticketing_raft_log::{MemberStatus, Membership, MembershipChange, NodeId, ProposalId};
 
 #[derive(Debug, Default)]
 pub(crate) struct Admissions {
@@ -26,21 +25,14 @@ impl Admissions {
 
     /// Proposes the next membership change towards admitting a process, unless its slot still has
     /// an active member.
-    pub(crate) fn propose(
-        &mut self,
-        slot: u8,
-        incarnation: u64,
-        log: &mut RaftLog<Replica>,
-        replica: &mut Replica,
-        out: &mut Output,
-    ) {
+    pub(crate) fn propose(&mut self, slot: u8, incarnation: u64, own: &mut Member, now: Instant) {
         // Two processes in one slot could both vote, so the previous one has to be gone.
         let lives =
             |member: &MemberStatus| member.id.slot() == slot && member.is_heard == Some(true);
         let is_proposed = self.proposed.values().any(|asked| *asked == (slot, incarnation));
         if !is_proposed
-            && !log.status().members.iter().any(lives)
-            && let Ok((proposal, _)) = log.admit(slot, replica, out)
+            && !own.log.status().members.iter().any(lives)
+            && let Ok(proposal) = own.admit(slot, now)
         {
             self.proposed.insert(proposal, (slot, incarnation));
         }

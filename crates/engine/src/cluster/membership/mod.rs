@@ -3,6 +3,7 @@
 pub(crate) mod bootstrap;
 pub(crate) mod epoch;
 pub(crate) mod lineage;
+pub(crate) mod member;
 pub(crate) mod outlook;
 pub mod slot_history;
 pub mod slots;

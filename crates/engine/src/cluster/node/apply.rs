@@ -26,7 +26,8 @@ enum Answered {
 
 impl Node {
     pub(super) fn route_answers(&mut self, sessions: &mut Sessions, now: Instant) {
-        let mut answers = self.replica.take_answers();
+        let Some(member) = &mut self.member else { return };
+        let mut answers = member.replica.take_answers();
         for answer in answers.drain(..) {
             match (answer, &mut self.leadership) {
                 // The two most common events get their own arms, so that the compiler can
@@ -46,7 +47,9 @@ impl Node {
                 (Answer::Done(_), None) => {}
             }
         }
-        self.replica.reuse_answers(answers);
+        if let Some(member) = &mut self.member {
+            member.replica.reuse_answers(answers);
+        }
     }
 
     /// Works out which kind of request an event answers, if any, and replies to that request.
@@ -157,7 +160,9 @@ impl Node {
             self.refuse_waiter(sessions, owner);
         }
         #[cfg(test)]
-        self.replica.record_skipped(owner, grant.token);
+        if let Some(member) = &mut self.member {
+            member.replica.record_skipped(owner, grant.token);
+        }
         self.abandon(grant);
     }
 

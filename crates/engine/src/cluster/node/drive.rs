@@ -4,19 +4,19 @@ use super::{Node, NodeEvent};
 use crate::cluster::leader::hand_over::Stage;
 use crate::cluster::leader::leadership::Leadership;
 use crate::cluster::leader::policy::Gauges;
+use crate::cluster::membership::member::Member;
 use crate::limits::{PENDING_SIZE_BYTES_MAX, READY_LAG_ENTRIES_MAX, SUCCESSOR_WAIT_TIME_MAX};
 use crate::peer::message::PeerMessage;
 use crate::requests::EndReason;
-use crate::requests::locks::Locks;
+use crate::requests::locks::{Inspect, Locks};
 use crate::requests::sessions::Sessions;
 use ticketing_lock_core::{Command, Instant, SessionId};
-use ticketing_raft_log::{Event as LogEvent, RaftLog, Role};
+use ticketing_raft_log::{Event as LogEvent, Role};
 use ticketing_wire_codec::{Reply, Slot};
 
 impl Node {
     /// Handles the log's output and proposes pending operations until there is nothing left to do.
     pub(super) fn drive(&mut self, sessions: &mut Sessions, now: Instant) {
-        self.replica.set_time(now);
         loop {
             self.handle_output(sessions, now);
             self.raise_token_floor(now);
@@ -45,25 +45,27 @@ impl Node {
 
     /// Handles the Raft log's output: applied entries, events and outgoing messages.
     pub(super) fn handle_output(&mut self, sessions: &mut Sessions, now: Instant) {
+        let Some(member) = &mut self.member else { return };
+
         // Close the connections that withdrawals have targeted. The withdrawn acquire may still be
         // unread on such a connection, and must never be granted.
-        for session in self.replica.take_named_sessions() {
+        for session in member.replica.take_named_sessions() {
             self.end_session(sessions, session, EndReason::Withdrawn, now);
         }
-        self.replica.identify_holders(sessions);
+        self.identify_holders(sessions);
         self.route_answers(sessions, now);
         self.handle_log_events(sessions, now);
         self.send_messages();
     }
 
     fn handle_log_events(&mut self, sessions: &mut Sessions, now: Instant) {
-        if let Some(((meta, data), journal)) = self.out.installed.take().zip(self.journal.as_mut())
-        {
+        let Some(member) = &mut self.member else { return };
+        if let Some(((meta, data), journal)) = member.take_installed().zip(self.journal.as_mut()) {
             journal.install(meta, data, now);
         }
 
-        let Some(node) = self.log.as_ref().map(RaftLog::id) else { return };
-        for event in std::mem::take(&mut self.out.events) {
+        let node = member.log.id();
+        for event in member.take_events() {
             match event {
                 LogEvent::Leadership { term, leader, role, handed_over_by } => {
                     self.events.push(NodeEvent::Leadership {
@@ -98,11 +100,12 @@ impl Node {
     }
 
     fn send_messages(&mut self) {
-        let mut messages = std::mem::take(&mut self.out.messages);
-        for message in messages.drain(..) {
-            self.send(message.to.slot(), PeerMessage::Raft { group: self.epoch.group(), message });
+        let is_held = self.is_silent();
+        let Some(member) = &mut self.member else { return };
+        let group = member.epoch.group();
+        for message in member.take_messages() {
+            self.outbox.send(message.to.slot(), PeerMessage::Raft { group, message }, is_held);
         }
-        self.out.messages = messages;
     }
 
     /// Handles a change of the term, the leader or this node's role.
@@ -120,8 +123,8 @@ impl Node {
         self.leader_slot = leader_slot;
 
         // End the old leadership even if this node is the leader again, because the term is new.
-        if let Some(leadership) = self.leadership.take() {
-            leadership.end(sessions, self.other_leader(), self.replica.orphans_mut());
+        if let Some((leadership, member)) = self.leadership.take().zip(self.member.as_mut()) {
+            leadership.end(sessions, leader_slot.and_then(Slot::new), member.replica.orphans_mut());
             self.has_stalled = true;
         }
         if role == Role::Leader {
@@ -142,25 +145,30 @@ impl Node {
     }
 
     fn become_leader(&mut self) {
+        let Some(member) = &mut self.member else { return };
+        member.replica.begin_term();
+        let is_new_epoch = member.replica.table().token_last() == 0;
+        let first_commands = member.epoch.first_commands();
+        let orphans: Vec<_> = member.replica.orphans().iter().collect();
+
         self.leadership = Some(Leadership::default());
         // A leader needn't catch up, because only a node with all committed entries can be elected.
         self.catch_up = None;
         self.hand_over.record_leadership();
-        self.replica.begin_term();
+
         // These commands must precede all client requests of the new term.
         self.enqueue(Command::ClearWaiters);
         self.enqueue(Command::Configure { limits: self.settings.table });
-        if self.replica.table().token_last() == 0 {
-            self.epoch.first_commands().for_each(|command| self.enqueue(command));
+        if is_new_epoch {
+            first_commands.for_each(|command| self.enqueue(command));
         }
-        let orphans: Vec<_> = self.replica.orphans().iter().collect();
         orphans.into_iter().for_each(|orphan| self.end_orphan(orphan));
     }
 
     /// Updates the leader policy on each tick, and steps down if another node would lead better.
     pub(super) fn review_leadership(&mut self, sessions: &Sessions, now: Instant) {
         self.policy.observe_clients(sessions);
-        let (Some(log), Some(_)) = (&mut self.log, &self.leadership) else {
+        let (Some(Member { log, .. }), Some(_)) = (&mut self.member, &self.leadership) else {
             return self.policy.reset_elapsed();
         };
         // Keep the ranks current, because the Raft log starts its own transfer if the disk hangs.
@@ -192,8 +200,9 @@ impl Node {
         if self.hand_over.stage() == Stage::Inactive {
             return false;
         }
-        let Some(log) = &mut self.log else { return false };
+        let Some(member) = &mut self.member else { return false };
 
+        let log = &mut member.log;
         log.rank_successors(self.policy.ranks(&self.peers, now));
         let patience = SUCCESSOR_WAIT_TIME_MAX + self.peers.longest_round_trip();
         let patience = log.is_best_successor_behind().then_some(patience);
@@ -205,8 +214,8 @@ impl Node {
                 true
             }
             Some(Stage::Transferring) => {
-                log.hand_over(&mut self.replica, &mut self.out);
-                log.is_handing_over()
+                member.hand_over(now);
+                member.log.is_handing_over()
             }
             Some(_) => {
                 self.has_stalled = true;

@@ -6,6 +6,7 @@ use crate::cluster::health::drain_request::{
     DrainOutcome, DrainRequest, Lead, next_order, order_for,
 };
 use crate::cluster::health::peers::Peer;
+use crate::cluster::membership::member::Member;
 use crate::peer::message::{DrainOrder, DrainReport, MemberReport};
 use std::time::Duration;
 use ticketing_lock_core::{Command, Instant};
@@ -51,7 +52,7 @@ impl Node {
     }
 
     pub(super) fn drain_report(&self, now: Instant) -> DrainReport {
-        let term = self.log.as_ref().map(RaftLog::term);
+        let term = self.log().map(RaftLog::term);
         let request = self.drain_request.as_ref().zip(term);
         let requested =
             request.and_then(|(request, term)| request.requested(self.drain.order(), term, now));
@@ -77,7 +78,7 @@ impl Node {
     }
 
     fn fulfil_drain_request(&mut self, report: DrainReport) {
-        if let Some(log) = &self.log
+        if let Some(log) = self.log()
             && self.is_leader()
             && let Some(order) = order_for(report, self.drain.order(), log.term())
         {
@@ -96,14 +97,14 @@ impl Node {
     }
 
     pub(super) fn record_if_idle(&mut self) {
-        let Some(log) = &self.log else { return };
+        let Some(member @ Member { log, .. }) = &self.member else { return };
         if !self.drain.is_on() {
             return;
         }
 
         let has_proposals = self.leadership.as_ref().is_some_and(|own| own.proposals().count() > 0);
-        let is_applied = log.membership().is_voter(log.id()) && log.applied() == log.status().last;
-        if is_applied && !has_proposals && self.replica.table().key_count() == 0 {
+        let is_applied = member.is_voter() && log.applied() == log.status().last;
+        if is_applied && !has_proposals && self.replica().table().key_count() == 0 {
             self.drain.record_idle();
         }
     }
@@ -115,11 +116,11 @@ impl Node {
 
     /// What a drain still waits for. `None` if no lock is held, and none can be granted.
     pub(super) fn drain_wait(&self, now: Instant) -> Option<DrainWait> {
-        let table = self.replica.table();
+        let table = self.replica().table();
         let old = self.slots_without_drain();
         if !old.is_empty() {
             Some(DrainWait::OldRelease(old))
-        } else if let Some(leases) = self.epoch.old_leases(table, now) {
+        } else if let Some(leases) = self.member.as_ref().and_then(|own| own.old_leases(now)) {
             Some(DrainWait::OldLeases(leases))
         } else if table.grant_count() > 0 {
             Some(DrainWait::Locks(table.grant_count()))

@@ -26,7 +26,12 @@ impl Outbox {
         self.frames[usize::from(slot)] = is_open.then(Frames::default);
     }
 
-    pub(super) fn send(&mut self, slot: u8, message: PeerMessage) {
+    /// Queues a message. While the queue `is_held` back, it drops messages beyond a size limit.
+    pub(super) fn send(&mut self, slot: u8, message: PeerMessage, is_held: bool) {
+        if is_held && self.size_bytes(slot) >= HELD_FRAMES_SIZE_BYTES_MAX {
+            return;
+        }
+
         match (message, self.frames.get_mut(usize::from(slot))) {
             (PeerMessage::Raft { group, message }, _)
                 if matches!(message.body, Body::Snapshot { .. }) =>
@@ -36,11 +41,6 @@ impl Outbox {
             (message, Some(Some(frames))) => frames.push(message),
             _ => {}
         }
-    }
-
-    /// Whether the slot's queue is below the size limit that applies while frames are held back.
-    pub(super) fn may_hold_more(&self, slot: u8) -> bool {
-        self.size_bytes(slot) < HELD_FRAMES_SIZE_BYTES_MAX
     }
 
     #[inline]

@@ -28,19 +28,21 @@ use ticketing_wire_codec::{ErrorCode, Operation, Reply, RequestId, Token};
 
 impl Inspect for Node {
     fn table(&self) -> &LockTable {
-        self.replica.table()
+        self.replica().table()
     }
 
     fn key_log(&mut self) -> &mut KeyLog {
-        self.replica.key_log()
+        self.member.as_mut().map_or(&mut self.empty_replica, |own| &mut own.replica).key_log()
     }
 
     fn identify_holders(&mut self, sessions: &Sessions) {
-        self.replica.identify_holders(sessions);
+        if let Some(member) = &mut self.member {
+            member.replica.identify_holders(sessions);
+        }
     }
 
     fn recorded_clients(&self) -> Option<&Clients> {
-        Some(self.replica.clients())
+        Some(self.replica().clients())
     }
 }
 
@@ -52,14 +54,14 @@ impl Locks for Node {
         if !is_open {
             return refused(ErrorCode::NotActive);
         }
-        let Some(log) = &self.log else { return refused(ErrorCode::NotActive) };
+        let Some(log) = self.log() else { return refused(ErrorCode::NotActive) };
 
         match log.role() {
             // The hand-over found no successor in time, or this node was elected again afterwards.
             Role::Leader if self.is_leader() && self.hand_over.stage() == Stage::Done => {
                 refused(ErrorCode::NotActive)
             }
-            Role::Leader if self.replica.has_old_leases() => refused(ErrorCode::NotActive),
+            Role::Leader if self.replica().has_old_leases() => refused(ErrorCode::NotActive),
             Role::Leader if self.is_leader() => None,
             Role::Learner => refused(ErrorCode::NotActive),
             _ if self.leader_slot.is_some() => {
@@ -81,7 +83,7 @@ impl Locks for Node {
         // drains or waits for old leases to end, it answers `NotActive`, so even clients that reach
         // it try the followers next. Don't count those redirects. (A draining leader keeps its
         // clients by announcing itself after each refusal, but releases up to 0.1.5 don't.)
-        let is_granting = !self.drain.is_on() && !self.replica.has_old_leases();
+        let is_granting = !self.drain.is_on() && !self.replica().has_old_leases();
         if is_granting && let Reply::Moved { leader: Some(leader), .. } = reply {
             self.redirects.record(session, leader.get(), Holders::new(sessions, None), now);
         }
@@ -93,8 +95,8 @@ impl Locks for Node {
 
     fn shrink(&mut self, bytes_left: usize, now: Instant) -> bool {
         self.capacity.set_own(bytes_left);
-        let room_bytes = self.capacity.own_room_bytes(self.log.as_ref(), &self.replica);
-        self.replica.shrink_if_sparse(room_bytes, now)
+        let room_bytes = self.capacity.own_room_bytes(self.log(), self.replica());
+        self.member.as_mut().is_some_and(|own| own.replica.shrink_if_sparse(room_bytes, now))
     }
 
     #[cfg_attr(not(debug_assertions), inline(always))]
@@ -106,8 +108,7 @@ impl Locks for Node {
             return Admission::Never(ErrorCode::NotActive);
         }
         let rooms = self.peers.iter().filter_map(|peer| peer.room);
-        let fits =
-            self.capacity.fits_everywhere(operation, self.log.as_ref(), &self.replica, rooms);
+        let fits = self.capacity.fits_everywhere(operation, self.log(), self.replica(), rooms);
         if fits { Admission::Now } else { Admission::Busy }
     }
 
@@ -126,10 +127,11 @@ impl Locks for Node {
         now: Instant,
     ) {
         let leadership = self.leadership.as_mut().expect("only a leader admits requests");
-        let knows_withdrawals = self.replica.version() >= VERSION_WITHDRAWALS;
+        let replica = &mut self.member.as_mut().expect("a leader is a member").replica;
+        let knows_withdrawals = replica.version() >= VERSION_WITHDRAWALS;
 
         if let Operation::Acquire { .. } = operation {
-            self.replica.expect_keys(acquired_key_count(&operation));
+            replica.expect_keys(acquired_key_count(&operation));
             leadership.unanswered_mut().add(owner, Kind::Acquire);
             sessions.begin_waiting(owner.session);
             if knows_withdrawals {
@@ -159,7 +161,7 @@ impl Locks for Node {
         if self.stalls() {
             return Admission::Later;
         }
-        if self.replica.version() >= VERSION_LONG_HOLDS {
+        if self.replica().version() >= VERSION_LONG_HOLDS {
             return Admission::Now;
         }
         // `BadKey` (`E` 1) makes a client give up on a new long hold. If the cluster is about to
@@ -212,7 +214,7 @@ impl Locks for Node {
     /// the 20-bit index in their low half, so under that version the random bits go in the high
     /// half.
     fn unique_bits(&self, random: u64) -> u64 {
-        let is_first = self.replica.version() == VERSION_FIRST;
+        let is_first = self.replica().version() == VERSION_FIRST;
         if is_first { random << (u32::BITS - SESSION_INDEX_BITS) } else { random }
     }
 
@@ -226,7 +228,7 @@ impl Locks for Node {
     }
 
     fn next_deadline(&self) -> Option<Instant> {
-        match self.replica.table().next_deadline() {
+        match self.replica().table().next_deadline() {
             Some(due) if self.may_propose_due() => Some(due.min(self.next_tick)),
             _ => Some(self.next_tick),
         }
@@ -250,7 +252,7 @@ impl Locks for Node {
     }
 
     fn counters(&self) -> Counters {
-        self.replica.led()
+        self.replica().led()
     }
 }
 
@@ -264,7 +266,7 @@ impl Node {
     /// command.
     #[cfg_attr(not(debug_assertions), inline(always))]
     fn enqueue_request(&mut self, command: Command<'_>) {
-        let version = self.replica.version();
+        let version = self.replica().version();
         self.enqueue_with(
             #[cfg_attr(not(debug_assertions), inline(always))]
             |batch| batch.push(command, version),
@@ -322,7 +324,7 @@ impl Node {
             if !self.may_propose_due() {
                 return;
             }
-            match self.replica.table_mut().poll_due(now) {
+            match self.member.as_mut().and_then(|own| own.replica.table_mut().poll_due(now)) {
                 Some(Due::Hold { token, key, renewal_count }) => {
                     let key = Box::<[u8]>::from(key);
                     self.enqueue(Command::ExpireHold { token, key: &key, renewal_count });
@@ -338,17 +340,17 @@ impl Node {
     }
 
     pub(super) fn propose(&mut self, now: Instant) -> bool {
-        let (Some(log), Some(leadership)) = (&mut self.log, &mut self.leadership) else {
+        let (Some(member), Some(leadership)) = (&mut self.member, &mut self.leadership) else {
             return false;
         };
-        leadership.proposals_mut().propose(log, &mut self.replica, &mut self.out, now)
+        leadership.proposals_mut().propose(member, now)
     }
 
     /// Raises the fencing token floor to the wall clock once per term, so that a cluster restored
     /// from a backup doesn't repeat tokens. This needs protocol version 5, because nodes of version
     /// 4 could start a new epoch below the raised floor.
     pub(super) fn raise_token_floor(&mut self, now: Instant) {
-        if self.replica.version() >= VERSION_DURABLE
+        if self.replica().version() >= VERSION_DURABLE
             && self.leadership.as_mut().is_some_and(Leadership::take_token_floor_raise)
         {
             let floor = self.settings.bootstrap.clock_floor(now);
@@ -373,7 +375,8 @@ impl Node {
     /// Revokes the lock of a request whose client will never use it. If this node isn't the leader,
     /// it asks the leader to do so.
     pub(super) fn abandon(&mut self, orphan: Orphan) {
-        self.replica.orphans_mut().add(orphan);
+        let Some(member) = &mut self.member else { return };
+        member.replica.orphans_mut().add(orphan);
         if self.is_leader() {
             self.end_orphan(orphan);
         } else {
@@ -386,7 +389,7 @@ impl Node {
     pub(super) fn end_orphan(&mut self, Orphan { owner, token }: Orphan) {
         if token > 0 {
             self.enqueue(Command::Reclaim { owner, token });
-        } else if self.replica.version() >= VERSION_WITHDRAWALS {
+        } else if self.replica().version() >= VERSION_WITHDRAWALS {
             self.enqueue(Command::Withdraw { owner, target: owner });
         }
     }

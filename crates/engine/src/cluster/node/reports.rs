@@ -3,10 +3,10 @@
 
 use crate::cluster::health::peers::{Peers, PeriodicReport};
 use crate::cluster::health::settings::ComparedSettings;
+use crate::cluster::membership::member::Member;
 use crate::limits::REPORT_PAUSE;
 use crate::peer::message::{Checksum, DrainReport, Fitness, MemberReport};
 use ticketing_lock_core::Instant;
-use ticketing_raft_log::Membership;
 
 /// Knows when this node's next periodic report is due, and the settings that the report contains.
 #[derive(Debug, Default)]
@@ -112,16 +112,11 @@ pub(super) enum Sender {
 
 impl Sender {
     /// Judges a report that has arrived on the link from `slot`.
-    pub(super) fn of(
-        report: &MemberReport,
-        slot: u8,
-        is_copy: bool,
-        group: u64,
-        members: &Membership,
-    ) -> Self {
+    pub(super) fn of(report: &MemberReport, slot: u8, is_copy: bool, own: &Member) -> Self {
+        let members = own.log.membership();
         if report.node.slot() != slot {
             Self::Stranger
-        } else if report.group != group {
+        } else if report.group != own.epoch.group() {
             Self::OtherGroup
         } else if members.contains(report.node) {
             if is_copy { Self::Copy } else { Self::Member }

@@ -54,7 +54,7 @@ impl Node {
     }
 
     pub(super) fn time_to_active(&self, now: Instant) -> Duration {
-        let left = OldLeases::of(self.replica.table(), now).map(OldLeases::time_left);
+        let left = OldLeases::of(self.replica().table(), now).map(OldLeases::time_left);
         // Report at least one tick, because the wait isn't over until its expiry has been applied.
         left.map_or(Duration::ZERO, |left| left.max(super::TICK))
     }
@@ -63,7 +63,7 @@ impl Node {
         if !self.is_stopping() || !self.is_settled() {
             return None;
         }
-        let (mut table, clients) = self.replica.take_locks();
+        let (mut table, clients) = self.member.as_mut()?.replica.take_locks();
         // The next run starts with this as its recorded lease limit. If that run crashes early, the
         // one after it will still know how long to wait for these leases.
         let lease_seconds_max = table.longest_lease();

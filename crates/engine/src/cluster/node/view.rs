@@ -8,9 +8,10 @@ use crate::cluster::log::replica::Replica;
 use crate::cluster::log::versions::Versions;
 use crate::cluster::membership::bootstrap::Bootstrap;
 use crate::cluster::membership::lineage::Lineages;
+use crate::cluster::membership::member::Member;
 use crate::peer::message::DrainOrder;
 use ticketing_lock_core::Command;
-use ticketing_raft_log::{NodeId, Output, RaftLog};
+use ticketing_raft_log::{NodeId, RaftLog};
 
 pub(crate) struct View<'a> {
     pub(crate) settings: &'a NodeSettings,
@@ -30,22 +31,20 @@ pub(crate) struct View<'a> {
 
 pub(crate) struct ViewMut<'a> {
     pub(crate) versions: &'a mut Versions,
-    pub(crate) log: Option<&'a mut RaftLog<Replica>>,
-    pub(crate) replica: &'a mut Replica,
-    pub(crate) out: &'a mut Output,
+    pub(crate) member: Option<&'a mut Member>,
     pub(crate) hand_over: &'a mut HandOver,
 }
 
 pub(crate) fn view(node: &Node) -> View<'_> {
     View {
         settings: &node.settings,
-        group: node.epoch.group(),
+        group: node.member.as_ref().map_or(0, |member| member.epoch.group()),
         drain_order: node.drain.order(),
         bootstrap: &node.bootstrap,
         lineages: &node.lineages,
         versions: &node.versions,
-        log: node.log.as_ref(),
-        replica: &node.replica,
+        log: node.log(),
+        replica: node.replica(),
         leader_slot: node.leader_slot,
         leadership: node.leadership.as_ref(),
         hand_over: &node.hand_over,
@@ -55,8 +54,8 @@ pub(crate) fn view(node: &Node) -> View<'_> {
 }
 
 pub(crate) fn view_mut(node: &mut Node) -> ViewMut<'_> {
-    let Node { versions, log, replica, out, hand_over, .. } = node;
-    ViewMut { versions, log: log.as_mut(), replica, out, hand_over }
+    let Node { versions, member, hand_over, .. } = node;
+    ViewMut { versions, member: member.as_mut(), hand_over }
 }
 
 pub(crate) const fn report_soon(node: &mut Node) {

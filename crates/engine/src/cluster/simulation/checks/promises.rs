@@ -76,7 +76,7 @@ impl Promises {
     /// Checks a member that a new process resumes.
     pub(crate) fn check_resumed(&self, locks: &mut Node) {
         let group = view(locks).group;
-        let Some(log) = view_mut(locks).log else { return };
+        let Some(log) = view_mut(locks).member.map(|member| &mut member.log) else { return };
         let (member, last) = ((group, log.id()), log.status().last);
         let Write { term, vote, .. } = log.take_write();
         let mut votes =

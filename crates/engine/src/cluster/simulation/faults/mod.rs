@@ -166,8 +166,9 @@ impl Simulation {
 
     /// Has a leader that does not stop pass its leadership on. Returns the slot of the successor.
     pub(crate) fn transfer_leadership(&mut self, leader: u8) -> Option<u8> {
-        let locks = self.slots[usize::from(leader)].as_mut()?.view_mut();
-        Some(locks.log?.hand_over(locks.replica, locks.out)?.slot())
+        let process = self.slots[usize::from(leader)].as_mut()?;
+        let now = process.local(self.world.now);
+        Some(process.view_mut().member?.hand_over(now)?.slot())
     }
 
     /// Drops everything in one direction for a while, then breaks the connection.

@@ -17,7 +17,7 @@ impl Simulation {
         let owner = Owner { session: SessionId::new(0, 0), request_id: value };
         let command = Command::Withdraw { owner, target: owner };
         let now = process.local(self.world.now);
-        process.view_mut().replica.table_mut().apply(command, now, &mut drop);
+        process.member_mut().replica.table_mut().apply(command, now, &mut drop);
     }
 
     pub(crate) fn is_corrupted(&self, slot: u8) -> bool {

@@ -2,7 +2,7 @@
 
 use crate::cluster::disk::journal::Journal;
 use crate::cluster::disk::simulated::Directory;
-use crate::cluster::disk::{Member, Sizes};
+use crate::cluster::disk::{SavedMember, Sizes};
 use crate::cluster::simulation::world::Simulation;
 use crate::cluster::simulation::world::directories::START_MICROSECONDS;
 use crate::peer::hello::PEER_VERSION;
@@ -29,11 +29,11 @@ fn replace_a_follower(simulation: &mut Simulation) {
 fn a_snapshot_for_a_peer_waits_for_the_one_for_the_disk() {
     let (mut simulation, leader) = with_compacted_log();
     let slot = usize::from(leader);
-    simulation.slots[slot].as_mut().expect("leads").view_mut().log.expect("a member").pin();
+    simulation.slots[slot].as_mut().expect("leads").member_mut().log.pin();
     replace_a_follower(&mut simulation);
     let exports = |it: &mut Simulation| it.log_of(leader).has_snapshot_for_peer();
     assert!(!simulation.run_until(exports));
-    simulation.slots[slot].as_mut().expect("leads").view_mut().log.expect("a member").unpin();
+    simulation.slots[slot].as_mut().expect("leads").member_mut().log.unpin();
     assert!(simulation.run_until(exports));
 }
 
@@ -44,10 +44,10 @@ fn a_snapshot_for_the_disk_waits_for_the_one_for_a_peer() {
     assert!(simulation.run_until(|it| it.log_of(leader).has_snapshot_for_peer()));
     let (node, now) = (simulation.log_of(leader).id(), Instant::from_nanos(0));
     let mut journal = Journal::new(leader, PEER_VERSION, Sizes::USUAL, 0);
-    journal.bootstrap(Member { group: 1, node, epoch_start: EpochStart::default() }, now);
+    journal.bootstrap(SavedMember { group: 1, node, epoch_start: EpochStart::default() }, now);
     let mut exports = |simulation: &mut Simulation| {
-        let mut view = simulation.slots[usize::from(leader)].as_mut().expect("leads").view_mut();
-        (0..4).for_each(|_| journal.tick(view.log.as_deref_mut(), view.replica, now));
+        let member = simulation.slots[usize::from(leader)].as_mut().expect("leads").member_mut();
+        (0..4).for_each(|_| journal.tick(Some(member), now));
         journal.has_job(None)
     };
     assert!(!exports(&mut simulation));

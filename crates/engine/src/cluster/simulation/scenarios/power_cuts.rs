@@ -222,7 +222,7 @@ fn a_start_counts_and_reports_nothing_again() {
     let mut simulation = Simulation::with_log_size(6, 1 << 24);
     simulation.run(START_MICROSECONDS);
     simulation.crash(0);
-    let replica = simulation.slots[0].as_mut().expect("runs").view_mut().replica;
+    let replica = &mut simulation.slots[0].as_mut().expect("runs").member_mut().replica;
     assert_eq!(replica.followed(), Counters::default());
     assert!(replica.take_checksums().is_empty() && replica.take_named_sessions().is_empty());
 }

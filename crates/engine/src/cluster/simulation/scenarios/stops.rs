@@ -1,7 +1,7 @@
 //! Nodes that resume from their state directories, and directories that must not be resumed.
 
 use crate::cluster::disk::simulated::Directory;
-use crate::cluster::node::view::{enqueue, view_mut};
+use crate::cluster::node::view::enqueue;
 use crate::cluster::simulation::checks::promises::Promises;
 use crate::cluster::simulation::world::Simulation;
 use crate::cluster::simulation::world::client::Client;
@@ -106,7 +106,7 @@ fn a_copy_from_before_a_restart_is_refused_and_joins_as_a_new_member() {
         simulation.crash(slot);
         // Otherwise the new process would ask for an entry, to see when it has caught up.
         let process = simulation.slots[usize::from(slot)].as_mut().expect("runs");
-        *view_mut(&mut process.engine.locks).replica.orphans_mut() = Default::default();
+        *process.member_mut().replica.orphans_mut() = Default::default();
         simulation.run(START_MICROSECONDS / 4);
         assert_eq!(simulation.generation(slot), Some(1));
         assert_eq!(simulation.log_of(slot).status().last, last);

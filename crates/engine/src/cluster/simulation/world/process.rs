@@ -2,6 +2,7 @@
 
 use super::directories::Writer;
 use super::event::Event;
+use crate::cluster::membership::member::Member;
 use crate::cluster::node::Node;
 use crate::cluster::node::view::{View, ViewMut, view, view_mut};
 use crate::cluster::simulation::faults::ambushes::{LateAdmission, Stage};
@@ -40,6 +41,10 @@ impl Process {
 
     pub(crate) fn view_mut(&mut self) -> ViewMut<'_> {
         view_mut(&mut self.engine.locks)
+    }
+
+    pub(crate) fn member_mut(&mut self) -> &mut Member {
+        self.view_mut().member.expect("is a member")
     }
 
     /// The time on the process's own clock.
