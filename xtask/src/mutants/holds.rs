@@ -35,10 +35,10 @@ pub(super) const OF_HOLDS: &[Mutant] = &[
         name: "renewal-confirmed-at-once",
         package: ENGINE,
         file: "cluster/node/propose.rs",
-        right: "«leadership.unanswered_mut().add(owner, Kind::Other)»;\n        \
-                self.enqueue(command)",
-        wrong: "_current.reply(Reply::ReleasedSet { \
-                request_id: crate::requests::replies::request_id(owner) })",
+        right: "leadership.unanswered_mut().add(owner, Kind::Other)",
+        wrong: "match command { Command::Renew { .. } => _current.reply(Reply::ReleasedSet { \
+                request_id: crate::requests::replies::request_id(owner) }), \
+                _ => leadership.unanswered_mut().add(owner, Kind::Other) }",
     },
     Mutant {
         name: "renewal-written-before-all-know-it",

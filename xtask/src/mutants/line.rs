@@ -14,10 +14,10 @@ pub(super) const OF_LINE: &[Mutant] = &[
         name: "note-read-only-by-a-leader",
         package: ENGINE,
         file: "requests/intake.rs",
-        right: "Message::read(frame)",
-        wrong: "match Message::read(frame) { \
-                (id, Message::QueueHint(_)) if self.locks.refusal(id, now).is_some() => (id, \
-                Message::Invalid(ticketing_wire_codec::RequestKind::Release, ErrorCode::BadKey)), \
+        right: "Message::classify(frame, bytes, session)",
+        wrong: "match Message::classify(frame, bytes, session) { \
+                Message::QueueHint(_) if self.locks.refusal(request_id, now).is_some() => \
+                Message::Invalid(frame.kind, ErrorCode::BadKey), \
                 other => other }",
     },
     Mutant {

@@ -314,7 +314,7 @@ pub(super) const OF_CLUSTER: &[Mutant] = &[
         name: "proposed-set-counts-as-one-key",
         package: ENGINE,
         file: "cluster/node/propose.rs",
-        right: "acquired_key_count(&operation)",
+        right: "expect_keys(«acquire.key_count()»)",
         wrong: "1",
     },
     // Versions

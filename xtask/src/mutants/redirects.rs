@@ -70,14 +70,15 @@ pub(super) const OF_REDIRECTS: &[Mutant] = &[
         name: "cut-off-by-releases",
         package: ENGINE,
         file: "requests/intake.rs",
-        right: "seeks_leader(&operation, current.session)",
-        wrong: "true",
+        right: "releases += 1;\n            «current.reply(refusal)»",
+        wrong: "self.locks.record_refusal(&self.sessions, current.session, refusal, now); \
+                current.reply(refusal)",
     },
     Mutant {
         name: "cut-off-by-probes",
         package: ENGINE,
-        file: "requests/command.rs",
-        right: "target.session != session",
+        file: "requests/intake.rs",
+        right: "replaced.is_some()",
         wrong: "true",
     },
 ];

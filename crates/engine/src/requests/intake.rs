@@ -3,17 +3,17 @@
 //! comes before the rights, only the leader's configuration decides which keys a client may use.
 
 use super::busy::BusyLimit;
-use super::command::{seeks_leader, withdrawn_by};
+use super::command::KeyList;
 use super::locks::{Admission, Locks};
-use super::message::Message;
+use super::message::{Acquire, Message, Release};
 use super::replies::Current;
 use super::rights::Rights;
 use super::{EndReason, Engine, Turn};
 use std::sync::Arc;
-use ticketing_lock_core::{Instant, Owner, SessionId};
-use ticketing_wire_codec::limits::REQUEST_SIZE_BYTES_MAX;
+use ticketing_lock_core::{Command, Instant, Owner, SessionId};
+use ticketing_wire_codec::limits::{REQUEST_SIZE_BYTES_MAX, TOKEN_MIN};
 use ticketing_wire_codec::{
-    ErrorCode, Keys, Operation, Reply, RequestFault, RequestId, Step, decode_request,
+    ErrorCode, Keys, Operation, Reply, RequestFault, RequestFrame, RequestId, Step, decode_request,
 };
 
 /// Why execution stopped.
@@ -113,16 +113,31 @@ impl<L: Locks> Engine<L> {
             match decode_request(&bytes[used..]) {
                 Ok(Step::Complete { value, size }) => {
                     let rights = rights.as_ref();
-                    // The first two arms are deliberately separate, so that the compiler
-                    // specialises the inlined call for each kind of request.
+                    // The first two arms are shortcuts past `Message::classify`, in which the
+                    // compiler specialises the inlined call for a single key.
                     let is_done = match value.operation {
-                        Ok(acquire @ Operation::Acquire { keys: Keys::One(_), .. }) => {
-                            self.execute_request(current, value.request_id, acquire, rights, now)
+                        Ok(Operation::Acquire {
+                            wait_seconds,
+                            lease_seconds,
+                            keys: keys @ Keys::One(_),
+                        }) => {
+                            let acquire = Acquire { wait_seconds, lease_seconds, keys };
+                            self.execute_acquire(current, value.request_id, acquire, rights, now)
                         }
-                        Ok(release @ Operation::Release { keys: Keys::One(_), .. }) => {
-                            self.execute_request(current, value.request_id, release, rights, now)
+                        // A lower token may mark a withdrawal or a probe.
+                        Ok(Operation::Release { token, keys: keys @ Keys::One(_) })
+                            if token.get() >= TOKEN_MIN =>
+                        {
+                            let release = Release { token, keys };
+                            self.execute_release(current, value.request_id, release, rights, now)
                         }
-                        _ => self.execute_message(current, &bytes[used..used + size], rights, now),
+                        _ => self.execute_message(
+                            current,
+                            value,
+                            &bytes[used..used + size],
+                            rights,
+                            now,
+                        ),
                     };
                     if !is_done {
                         return (used, Stop::Stall);
@@ -144,18 +159,28 @@ impl<L: Locks> Engine<L> {
     fn execute_message(
         &mut self,
         current: &mut Current<'_>,
-        frame: &[u8],
+        frame: RequestFrame<'_>,
+        bytes: &[u8],
         rights: Option<&Arc<Rights>>,
         now: Instant,
     ) -> bool {
         let session = current.session;
-        let (request_id, message) = Message::read(frame);
-        let code = match message {
-            Message::Request(operation) => {
-                return self.execute_request(current, request_id, operation, rights, now);
+        let request_id = frame.request_id;
+        let code = match Message::classify(frame, bytes, session) {
+            Message::Acquire(acquire) => {
+                return self.execute_acquire(current, request_id, acquire, rights, now);
             }
-            Message::Renewal(renewal) => {
-                return self.execute_renewal(current, renewal, rights, now);
+            Message::Release(release) => {
+                return self.execute_release(current, request_id, release, rights, now);
+            }
+            Message::Withdrawal { target, fallback } => {
+                return self.execute_withdrawal(current, request_id, Some(target), fallback, now);
+            }
+            Message::Probe { fallback } => {
+                return self.execute_withdrawal(current, request_id, None, fallback, now);
+            }
+            Message::Renewal { token, key } => {
+                return self.execute_renewal(current, request_id, token, key, rights, now);
             }
             // Queue position hints and names get `BadKey`, whatever the node's role. This reply can
             // overtake grants that are waiting for the log, and any other reply would then make the
@@ -181,48 +206,36 @@ impl<L: Locks> Engine<L> {
         true
     }
 
-    /// Executes one request. Returns `false` if the session has to stall and retry it later.
+    /// Executes an acquire. Returns `false` if the session has to stall and retry it later.
     #[cfg_attr(not(debug_assertions), inline(always))]
-    fn execute_request(
+    fn execute_acquire(
         &mut self,
         current: &mut Current<'_>,
         request_id: RequestId,
-        operation: Operation<'_>,
+        acquire: Acquire<'_>,
         rights: Option<&Arc<Rights>>,
         now: Instant,
     ) -> bool {
-        let is_acquire = matches!(operation, Operation::Acquire { .. });
-        let first_sent = match is_acquire {
-            true => self.sessions.get(current.session).queue_hints.take(request_id),
-            false => None,
-        };
+        let first_sent = self.sessions.get(current.session).queue_hints.take(request_id);
 
-        if let Some(reply) = self.locks.refusal(request_id, now) {
-            self.sessions.unavailable.record(&operation);
-            if seeks_leader(&operation, current.session) {
-                self.locks.record_refusal(&self.sessions, current.session, reply, now);
-            }
-            current.reply(reply);
+        if let Some(refusal) = self.locks.refusal(request_id, now) {
+            self.sessions.unavailable.acquires += 1;
+            self.locks.record_refusal(&self.sessions, current.session, refusal, now);
+            current.reply(refusal);
             return true;
         }
 
-        let (Operation::Acquire { keys, .. } | Operation::Release { keys, .. }) = operation;
-        if let Some(rights) = rights
-            && let Some(key) = rights.foreign(keys)
-            && withdrawn_by(&operation).is_none()
-        {
-            self.sessions.logins.foreign_keys.record(current.session, rights, key);
-            current.reply(Reply::Refused { request_id, code: ErrorCode::BadKey });
+        if self.refuse_foreign_keys(current, request_id, acquire.keys, rights) {
             return true;
         }
 
-        if is_acquire && !self.sessions.may_wait(current.session, self.in_flight_count_max) {
+        if !self.sessions.may_wait(current.session, self.in_flight_count_max) {
             self.sessions.busy.record(BusyLimit::Requests, current.session);
             current.reply(Reply::Busy { request_id });
             return true;
         }
 
-        match self.locks.admit(&operation) {
+        match self.locks.admit_acquire(acquire) {
             Admission::Busy => {
                 self.sessions.busy.record(BusyLimit::Memory, current.session);
                 current.reply(Reply::Busy { request_id });
@@ -235,7 +248,7 @@ impl<L: Locks> Engine<L> {
                 return false;
             }
             Admission::Never(code) => {
-                self.sessions.unavailable.record(&operation);
+                self.sessions.unavailable.acquires += 1;
                 current.reply(Reply::Refused { request_id, code });
                 // The refusal makes the client forget who leads, but it still needs a draining
                 // leader for its renewals. So announce the leader again.
@@ -247,9 +260,9 @@ impl<L: Locks> Engine<L> {
             Admission::Now => {}
         }
 
-        let owner = Owner { session: current.session, request_id: request_id.get() };
-        let since = match (operation, first_sent) {
-            (Operation::Acquire { wait_seconds: 0, .. } | Operation::Release { .. }, _) => 0,
+        let owner = current.owner(request_id);
+        let since = match (acquire.wait_seconds, first_sent) {
+            (0, _) => 0,
             (_, None) => self.queue_clock.read(now),
             (_, Some(first)) => self.sessions.get(owner.session).queue_hints.enqueue_time(
                 first,
@@ -257,7 +270,101 @@ impl<L: Locks> Engine<L> {
                 now,
             ),
         };
-        self.locks.execute(&mut self.sessions, current, owner, operation, since, now);
+        self.locks.acquire(&mut self.sessions, current, owner, acquire, since, now);
+        true
+    }
+
+    /// Executes a release. Returns `false` if the session has to stall and retry it later.
+    #[cfg_attr(not(debug_assertions), inline(always))]
+    fn execute_release(
+        &mut self,
+        current: &mut Current<'_>,
+        request_id: RequestId,
+        release: Release<'_>,
+        rights: Option<&Arc<Rights>>,
+        now: Instant,
+    ) -> bool {
+        // A refused release doesn't show that the client has no connection to the leader, as it may
+        // be a parallel retry of a slow attempt. So `record_refusal` isn't called.
+        if let Some(refusal) = self.locks.refusal(request_id, now) {
+            self.sessions.unavailable.releases += 1;
+            current.reply(refusal);
+            return true;
+        }
+
+        if self.refuse_foreign_keys(current, request_id, release.keys, rights) {
+            return true;
+        }
+        if self.locks.stalls() {
+            return false;
+        }
+
+        let owner = current.owner(request_id);
+        let mut keys = KeyList::new();
+        self.locks.execute(&mut self.sessions, current, owner, keys.release(owner, release), now);
+        true
+    }
+
+    /// Executes a withdrawal, or a probe if `target` is `None`. Neither names a lock, so neither
+    /// needs rights. Returns `false` if the session has to stall and retry the request later.
+    fn execute_withdrawal(
+        &mut self,
+        current: &mut Current<'_>,
+        request_id: RequestId,
+        target: Option<Owner>,
+        fallback: Release<'_>,
+        now: Instant,
+    ) -> bool {
+        let owner = current.owner(request_id);
+        let replaced = target.map(|target| target.session).filter(|other| *other != owner.session);
+
+        if let Some(refusal) = self.locks.refusal(request_id, now) {
+            self.sessions.unavailable.releases += 1;
+            // A probe or a withdrawal within one session is tied to its connection, so it doesn't
+            // show that the client has no connection to the leader.
+            if replaced.is_some() {
+                self.locks.record_refusal(&self.sessions, owner.session, refusal, now);
+            }
+            current.reply(refusal);
+            return true;
+        }
+
+        // The fallback gets the reply `NotHeld`, as it would from an older server.
+        if !self.locks.supports_withdrawals() {
+            return self.execute_release(current, request_id, fallback, None, now);
+        }
+        if self.locks.stalls() {
+            return false;
+        }
+
+        if target.is_none() {
+            self.sessions.get(owner.session).silence.record_probe();
+        } else if let Some(replaced) = replaced
+            && self.sessions.is_open(replaced)
+        {
+            self.end(replaced, EndReason::Withdrawn, now);
+        }
+
+        let command = Command::Withdraw { owner, target: target.unwrap_or(owner) };
+        self.locks.execute(&mut self.sessions, current, owner, command, now);
+        true
+    }
+
+    /// Refuses the request if one of its keys is outside the client's rights. Returns whether the
+    /// request was refused.
+    #[cfg_attr(not(debug_assertions), inline(always))]
+    fn refuse_foreign_keys(
+        &mut self,
+        current: &mut Current<'_>,
+        request_id: RequestId,
+        keys: Keys<'_>,
+        rights: Option<&Arc<Rights>>,
+    ) -> bool {
+        let Some(rights) = rights else { return false };
+        let Some(key) = rights.foreign(keys) else { return false };
+
+        self.sessions.logins.foreign_keys.record(current.session, rights, key);
+        current.reply(Reply::Refused { request_id, code: ErrorCode::BadKey });
         true
     }
 

@@ -1,21 +1,22 @@
 //! The locks of a single server that isn't durable: requests take effect at once.
 
 use super::clients::Clients;
-use super::command::{KeyList, withdrawn_by};
+use super::command::KeyList;
 use super::counters::Counting;
 use super::holders::Holders;
 use super::key_log::{KeyLog, KeyLogging};
 use super::locks::{Admission, Inspect, Locks};
+use super::message::Acquire;
 use super::persisted_limits::{Durability, Persisted, PersistedLimits};
 use super::replies::{Cause, Current, Grants, Replies};
 use super::sessions::Sessions;
-use super::{Counters, EndReason, EngineSettings};
+use super::{Counters, EngineSettings};
 use crate::limits::{DUE_COUNT_PER_TURN_MAX, LEAVING_COUNT_PER_TURN_MAX, SKIP_COUNT_PER_TURN_MAX};
 use std::collections::VecDeque;
 use std::time::Duration;
 use ticketing_lock_core::{Command, Instant, Lease, LockTable, Owner, SessionId};
 use ticketing_wire_codec::limits::TOKEN_MIN;
-use ticketing_wire_codec::{ErrorCode, Operation, Reply, RequestId, Token};
+use ticketing_wire_codec::{ErrorCode, Reply, RequestId, Token};
 
 /// What a stopped server leaves to its successor.
 #[derive(Debug)]
@@ -125,10 +126,9 @@ impl Local {
         table.apply(command, now, &mut Counting(counters, KeyLogging(Some(key_log), replies)));
     }
 
-    /// Whether `operation` is an acquire that will fail at once. See [`LockTable::refuses`].
-    fn refuses(&self, operation: &Operation<'_>) -> bool {
-        let Operation::Acquire { wait_seconds, keys, .. } = *operation else { return false };
-        self.table.refuses(wait_seconds, KeyList::new().of(keys))
+    /// Whether the acquire will fail at once. See [`LockTable::refuses`].
+    fn refuses(&self, acquire: Acquire<'_>) -> bool {
+        self.table.refuses(acquire.wait_seconds, KeyList::new().of(acquire.keys))
     }
 }
 
@@ -163,13 +163,13 @@ impl Locks for Local {
     }
 
     #[cfg_attr(not(debug_assertions), inline(always))]
-    fn admit(&mut self, operation: &Operation<'_>) -> Admission {
-        let Operation::Acquire { lease_seconds, .. } = *operation else { return Admission::Now };
+    fn admit_acquire(&mut self, acquire: Acquire<'_>) -> Admission {
+        let lease_seconds = acquire.lease_seconds;
         if self.is_draining {
             return Admission::Never(ErrorCode::NotActive);
         }
         // An acquire that will fail anyway doesn't have to wait for higher limits on disk.
-        if self.persisted.covers(lease_seconds, self.grants.token_last) || self.refuses(operation) {
+        if self.persisted.covers(lease_seconds, self.grants.token_last) || self.refuses(acquire) {
             Admission::Now
         } else {
             self.persisted.want(lease_seconds)
@@ -177,34 +177,22 @@ impl Locks for Local {
     }
 
     #[cfg_attr(not(debug_assertions), inline(always))]
-    fn execute(
+    fn acquire(
         &mut self,
         sessions: &mut Sessions,
         current: &mut Current<'_>,
         owner: Owner,
-        operation: Operation<'_>,
+        acquire: Acquire<'_>,
         since: u64,
         now: Instant,
     ) {
-        if let Some(target) = withdrawn_by(&operation) {
-            if target == owner {
-                sessions.get(owner.session).silence.record_probe();
-            } else if target.session != owner.session && sessions.is_open(target.session) {
-                self.drop_waiters(sessions, target.session, now);
-                sessions.end(target.session, EndReason::Withdrawn);
-            }
-            let command = Command::Withdraw { owner, target };
-            return self.apply(sessions, Some(current), command, now);
-        }
-
         let before = (self.grants.token_last, sessions.in_flight_count());
         let mut keys = KeyList::new();
-        self.apply(sessions, Some(current), keys.command(owner, operation, since), now);
-        if let Operation::Acquire { wait_seconds, lease_seconds, .. } = operation
-            && self.persisted.is_limited()
+        self.apply(sessions, Some(current), keys.acquire(owner, acquire, since), now);
+        if self.persisted.is_limited()
             && before != (self.grants.token_last, sessions.in_flight_count())
         {
-            self.persisted.record_use(wait_seconds, lease_seconds, now);
+            self.persisted.record_use(acquire.wait_seconds, acquire.lease_seconds, now);
         }
     }
 
@@ -229,7 +217,8 @@ impl Locks for Local {
         Admission::Now
     }
 
-    fn renew(
+    #[cfg_attr(not(debug_assertions), inline(always))]
+    fn execute(
         &mut self,
         sessions: &mut Sessions,
         current: &mut Current<'_>,

@@ -3,10 +3,11 @@
 use super::Counters;
 use super::clients::Clients;
 use super::key_log::KeyLog;
+use super::message::Acquire;
 use super::replies::Current;
 use super::sessions::Sessions;
 use ticketing_lock_core::{Command, Instant, Lease, LockTable, Owner, SessionId};
-use ticketing_wire_codec::{ErrorCode, Operation, Reply, RequestId, Token};
+use ticketing_wire_codec::{ErrorCode, Reply, RequestId, Token};
 
 /// Whether a request may be executed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -52,7 +53,18 @@ pub(crate) trait Locks: Inspect {
     /// See [`LockTable::shrink_if_sparse`].
     fn shrink(&mut self, bytes_left: usize, now: Instant) -> bool;
 
-    fn admit(&mut self, operation: &Operation<'_>) -> Admission;
+    /// Returns whether requests of every kind have to wait. If so, arranges for stalled sessions to
+    /// be woken later.
+    fn stalls(&mut self) -> bool {
+        false
+    }
+
+    /// Whether withdrawals can be executed. In a cluster, all members must support them.
+    fn supports_withdrawals(&self) -> bool {
+        true
+    }
+
+    fn admit_acquire(&mut self, acquire: Acquire<'_>) -> Admission;
 
     /// The `L` frame that tells a client which node leads. `None` if no leader is known, and on a
     /// single server, whose clients would close the connection on receiving it.
@@ -60,14 +72,14 @@ pub(crate) trait Locks: Inspect {
         None
     }
 
-    /// Executes a request. The reply is written to `current`, or queued for its session later.
+    /// Executes an acquire. The reply is written to `current`, or queued for its session later.
     /// `since` is the request's enqueue time, or 0 if it cannot wait.
-    fn execute(
+    fn acquire(
         &mut self,
         sessions: &mut Sessions,
         current: &mut Current<'_>,
         owner: Owner,
-        operation: Operation<'_>,
+        acquire: Acquire<'_>,
         since: u64,
         now: Instant,
     );
@@ -76,8 +88,9 @@ pub(crate) trait Locks: Inspect {
     /// if the lock table has no such grant.
     fn admit_renewal(&mut self, lease: Option<Lease>) -> Admission;
 
-    /// Executes a renewal. The reply is delivered as in [`Self::execute`].
-    fn renew(
+    /// Executes the command of a request that never queues: a release, a withdrawal, a probe or a
+    /// renewal. The reply is delivered as in [`Self::acquire`].
+    fn execute(
         &mut self,
         sessions: &mut Sessions,
         current: &mut Current<'_>,

@@ -21,7 +21,7 @@ mod load_shedding;
 pub(crate) mod local;
 pub(crate) mod locks;
 pub mod logins;
-mod message;
+pub(crate) mod message;
 mod operator;
 mod outgoing;
 pub(crate) mod persisted_limits;

@@ -8,8 +8,8 @@ use super::locks::{Admission, Locks};
 use super::replies::Current;
 use super::rights::Rights;
 use std::sync::Arc;
-use ticketing_lock_core::{Command, Instant, Owner, SessionId};
-use ticketing_wire_codec::{ErrorCode, Keys, Reply, Restart};
+use ticketing_lock_core::{Command, Instant, SessionId};
+use ticketing_wire_codec::{ErrorCode, Keys, Reply, RequestId, Token};
 
 #[expect(private_bounds, reason = "`Locks` is internal to this crate")]
 impl<L: Locks> Engine<L> {
@@ -24,11 +24,12 @@ impl<L: Locks> Engine<L> {
     pub(super) fn execute_renewal(
         &mut self,
         current: &mut Current<'_>,
-        renewal: Restart<'_>,
+        request_id: RequestId,
+        token: Token,
+        key: &[u8],
         rights: Option<&Arc<Rights>>,
         now: Instant,
     ) -> bool {
-        let Restart { request_id, token, key } = renewal;
         let refused = |code| Reply::Refused { request_id, code };
 
         if let Some(refusal) = self.locks.refusal(request_id, now) {
@@ -64,9 +65,9 @@ impl<L: Locks> Engine<L> {
                 if let Some(lease) = lease {
                     self.record_renewer(lease.session, current.session);
                 }
-                let owner = Owner { session: current.session, request_id: request_id.get() };
+                let owner = current.owner(request_id);
                 let command = Command::Renew { owner, token: token.get(), key };
-                self.locks.renew(&mut self.sessions, current, owner, command, now);
+                self.locks.execute(&mut self.sessions, current, owner, command, now);
                 return true;
             }
         };

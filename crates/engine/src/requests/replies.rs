@@ -58,6 +58,12 @@ impl Cause {
 }
 
 impl Current<'_> {
+    /// Identifies one of this session's requests to the lock table.
+    #[inline]
+    pub(super) const fn owner(&self, request_id: RequestId) -> Owner {
+        Owner { session: self.session, request_id: request_id.get() }
+    }
+
     #[cfg_attr(not(debug_assertions), inline(always))]
     pub(crate) fn reply(&mut self, reply: Reply) {
         append(self.out, reply);
@@ -157,9 +163,7 @@ pub(crate) fn reply(cause: Cause, event: Event) -> Option<(Owner, Reply)> {
         Event::NotHeld { owner } | Event::NotRenewed { owner } => {
             (owner, Reply::NotHeld { request_id: request_id(owner) })
         }
-        Event::Renewed { owner, .. } => {
-            (owner, Reply::ReleasedSet { request_id: request_id(owner) })
-        }
+        Event::Renewed { owner, .. } => (owner, renewed(owner)),
         Event::Refused {
             owner,
             reason: RefusedReason::Capacity | RefusedReason::Memory | RefusedReason::Waiters,
@@ -173,9 +177,19 @@ pub(crate) fn reply(cause: Cause, event: Event) -> Option<(Owner, Reply)> {
         }
         Event::Released { owner } => (owner, Reply::Released { request_id: request_id(owner) }),
         Event::TimedOut { owner, .. } => (owner, Reply::TimedOut { request_id: request_id(owner) }),
-        Event::Withdrawn { owner } => (owner, Reply::Released { request_id: request_id(owner) }),
+        Event::Withdrawn { owner } => (owner, withdrawn(owner)),
     };
     Some((owner, reply))
+}
+
+/// Confirms a renewal. The protocol reuses the reply to the release of a set.
+fn renewed(owner: Owner) -> Reply {
+    Reply::ReleasedSet { request_id: request_id(owner) }
+}
+
+/// Confirms a withdrawal or a probe. The protocol reuses the reply to a release.
+fn withdrawn(owner: Owner) -> Reply {
+    Reply::Released { request_id: request_id(owner) }
 }
 
 pub(crate) fn refused(owner: Owner, code: ErrorCode) -> Reply {

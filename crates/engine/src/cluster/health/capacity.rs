@@ -6,7 +6,6 @@ use crate::cluster::log::replica::Replica;
 use crate::limits::{KEY_COUNT_ALWAYS, KEY_MEMORY_SIZE_BYTES, RECORD_MEMORY_SIZE_BYTES};
 use ticketing_raft_log::RaftLog;
 use ticketing_raft_log::limits::LOG_SIZE_BYTES_MAX;
-use ticketing_wire_codec::{Keys, Operation};
 
 /// This node's free memory.
 #[derive(Debug)]
@@ -56,33 +55,22 @@ impl Capacity {
         self.own_bytes.saturating_sub(reserve).saturating_sub(snapshot)
     }
 
-    /// Whether the request fits into the free memory of this node and of each peer that has
-    /// reported it. Memory isn't checked while the table stays within `KEY_COUNT_ALWAYS`.
+    /// Whether `key_count` more keys fit into the free memory of this node and of each peer that
+    /// has reported it. Memory isn't checked while the table stays within `KEY_COUNT_ALWAYS`.
     #[inline]
     pub(crate) fn fits_everywhere(
         &self,
-        operation: &Operation<'_>,
+        key_count: usize,
         log: Option<&RaftLog<Replica>>,
         own: &Replica,
         reported: impl Iterator<Item = Room>,
     ) -> bool {
-        let key_count = match acquired_key_count(operation) {
-            0 => return true,
-            count => count + own.undecided_key_count(),
-        };
+        let key_count = key_count + own.undecided_key_count();
         let load = own.load_count();
         if load + key_count <= KEY_COUNT_ALWAYS {
             return true;
         }
         let own = Room { size_bytes: self.own_room_bytes(log, own), load };
         reported.chain([own]).all(|room| room.fits(load, key_count))
-    }
-}
-
-pub(crate) fn acquired_key_count(operation: &Operation<'_>) -> usize {
-    match operation {
-        Operation::Acquire { keys: Keys::One(_), .. } => 1,
-        Operation::Acquire { keys: Keys::Set(set), .. } => set.len(),
-        Operation::Release { .. } => 0,
     }
 }

@@ -3,7 +3,6 @@
 
 use super::Node;
 use super::single::Service;
-use crate::cluster::health::capacity::acquired_key_count;
 use crate::cluster::leader::hand_over::Stage;
 use crate::cluster::leader::leadership::Leadership;
 use crate::cluster::leader::unanswered::Kind;
@@ -14,17 +13,18 @@ use crate::cluster::log::versions::{
 };
 use crate::limits::{DRAIN_REQUEST_TIME_MAX, DUE_COUNT_PER_TURN_MAX, PENDING_SIZE_BYTES_MAX};
 use crate::peer::message::Orphan;
-use crate::requests::command::{KeyList, withdrawn_by};
+use crate::requests::command::KeyList;
 use crate::requests::holders::Holders;
 use crate::requests::key_log::KeyLog;
 use crate::requests::locks::{Admission, Inspect, Locks};
+use crate::requests::message::Acquire;
 use crate::requests::replies::Current;
 use crate::requests::sessions::Sessions;
 use crate::requests::{Clients, Counters, EndReason};
 use ticketing_lock_core::limits::SESSION_INDEX_BITS;
 use ticketing_lock_core::{Command, Due, Instant, Lease, LockTable, Owner, SessionId};
 use ticketing_raft_log::Role;
-use ticketing_wire_codec::{ErrorCode, Operation, Reply, RequestId, Token};
+use ticketing_wire_codec::{ErrorCode, Reply, RequestId, Token};
 
 impl Inspect for Node {
     fn table(&self) -> &LockTable {
@@ -100,15 +100,31 @@ impl Locks for Node {
     }
 
     #[cfg_attr(not(debug_assertions), inline(always))]
-    fn admit(&mut self, operation: &Operation<'_>) -> Admission {
+    fn stalls(&mut self) -> bool {
+        if !self.may_propose_more() || !self.is_up_to_date() {
+            self.has_stalled = true;
+            return true;
+        }
+        false
+    }
+
+    #[inline]
+    fn supports_withdrawals(&self) -> bool {
+        self.replica().version() >= VERSION_WITHDRAWALS
+    }
+
+    #[cfg_attr(not(debug_assertions), inline(always))]
+    fn admit_acquire(&mut self, acquire: Acquire<'_>) -> Admission {
         if self.stalls() {
             return Admission::Later;
         }
-        if self.drain.is_on() && matches!(operation, Operation::Acquire { .. }) {
+        if self.drain.is_on() {
             return Admission::Never(ErrorCode::NotActive);
         }
+
+        let key_count = acquire.key_count();
         let rooms = self.peers.iter().filter_map(|peer| peer.room);
-        let fits = self.capacity.fits_everywhere(operation, self.log(), self.replica(), rooms);
+        let fits = self.capacity.fits_everywhere(key_count, self.log(), self.replica(), rooms);
         if fits { Admission::Now } else { Admission::Busy }
     }
 
@@ -117,44 +133,27 @@ impl Locks for Node {
     }
 
     #[cfg_attr(not(debug_assertions), inline(always))]
-    fn execute(
+    fn acquire(
         &mut self,
         sessions: &mut Sessions,
         _current: &mut Current<'_>,
         owner: Owner,
-        operation: Operation<'_>,
+        acquire: Acquire<'_>,
         since: u64,
-        now: Instant,
+        _: Instant,
     ) {
+        let supports_withdrawals = self.supports_withdrawals();
         let leadership = self.leadership.as_mut().expect("only a leader admits requests");
-        let replica = &mut self.member.as_mut().expect("a leader is a member").replica;
-        let knows_withdrawals = replica.version() >= VERSION_WITHDRAWALS;
+        let member = self.member.as_mut().expect("a leader is a member");
 
-        if let Operation::Acquire { .. } = operation {
-            replica.expect_keys(acquired_key_count(&operation));
-            leadership.unanswered_mut().add(owner, Kind::Acquire);
-            sessions.begin_waiting(owner.session);
-            if knows_withdrawals {
-                leadership.record_client(sessions, owner.session);
-            }
-        } else {
-            leadership.unanswered_mut().add(owner, Kind::Other);
+        member.replica.expect_keys(acquire.key_count());
+        leadership.unanswered_mut().add(owner, Kind::Acquire);
+        sessions.begin_waiting(owner.session);
+        if supports_withdrawals {
+            leadership.record_client(sessions, owner.session);
         }
 
-        // Until all members support withdrawals, a withdrawal is proposed as an ordinary release,
-        // and gets the reply `NotHeld`.
-        if let Some(target) = withdrawn_by(&operation)
-            && knows_withdrawals
-        {
-            if target == owner {
-                sessions.get(owner.session).silence.record_probe();
-            } else if target.session != owner.session {
-                self.end_session(sessions, target.session, EndReason::Withdrawn, now);
-            }
-            self.enqueue(Command::Withdraw { owner, target });
-        } else {
-            self.enqueue_request(KeyList::new().command(owner, operation, since));
-        }
+        self.enqueue_request(KeyList::new().acquire(owner, acquire, since));
     }
 
     fn admit_renewal(&mut self, _: Option<Lease>) -> Admission {
@@ -172,9 +171,10 @@ impl Locks for Node {
         Admission::Never(if is_coming { ErrorCode::NotActive } else { ErrorCode::BadKey })
     }
 
-    /// Queues a renewal, which is answered only once its entry is applied. An immediate reply could
+    /// Queues a request, which is answered only once its entry is applied. An immediate reply could
     /// overtake pending grants, or come from a leader that doesn't know it has been deposed.
-    fn renew(
+    #[cfg_attr(not(debug_assertions), inline(always))]
+    fn execute(
         &mut self,
         _: &mut Sessions,
         _current: &mut Current<'_>,
@@ -184,7 +184,7 @@ impl Locks for Node {
     ) {
         let leadership = self.leadership.as_mut().expect("only a leader admits requests");
         leadership.unanswered_mut().add(owner, Kind::Other);
-        self.enqueue(command);
+        self.enqueue_request(command);
     }
 
     fn is_undecided(&self, session: SessionId) -> bool {
@@ -290,17 +290,6 @@ impl Node {
             && self.pending_size_bytes() < PENDING_SIZE_BYTES_MAX
     }
 
-    /// Returns whether new requests have to wait. If so, arranges for stalled sessions to be woken
-    /// later.
-    #[cfg_attr(not(debug_assertions), inline(always))]
-    fn stalls(&mut self) -> bool {
-        if !self.may_propose_more() || !self.is_up_to_date() {
-            self.has_stalled = true;
-            return true;
-        }
-        false
-    }
-
     fn may_propose_due(&self) -> bool {
         self.leadership.as_ref().is_some_and(Leadership::has_applied_own_entry)
             && self.may_propose_more()
@@ -389,7 +378,7 @@ impl Node {
     pub(super) fn end_orphan(&mut self, Orphan { owner, token }: Orphan) {
         if token > 0 {
             self.enqueue(Command::Reclaim { owner, token });
-        } else if self.replica().version() >= VERSION_WITHDRAWALS {
+        } else if self.supports_withdrawals() {
             self.enqueue(Command::Withdraw { owner, target: owner });
         }
     }
