@@ -3,13 +3,14 @@
 use super::peer::assembly::Assembly;
 use super::peer::convert::{decode, decode_head, encode, encode_frame, snapshot_head};
 use super::peer::fault::PeerFault;
-use super::peer::hello::{AcceptorHello, DialerHello, PEER_VERSION, PeerProcess};
+use super::peer::hello::{AcceptorHello, DialerHello, PeerProcess};
 use super::peer::limits::{CHUNK_SIZE_BYTES, FRAME_HEAD_SIZE_BYTES};
 use super::peer::message::{EpochStart, PeerMessage};
 use super::peer::wire::kind;
 use crate::cluster::membership::slot_history::BootstrapSettings;
 use crate::cluster::node::{Node, NodeSettings};
 use crate::peer::frames::Frames;
+use crate::peer::version::Version;
 use crate::requests::Engine;
 use bytes::{Buf, Bytes};
 use std::time::Duration;
@@ -104,7 +105,7 @@ impl Fixture {
         for slot in 0..SLOT {
             let incarnation = INCARNATIONS[usize::from(slot)];
             node.engine.peer_connected(slot, incarnation);
-            let process = PeerProcess { incarnation, version: PEER_VERSION };
+            let process = PeerProcess { incarnation, version: Version::NEWEST };
             node.engine.set_link(slot, Some(process));
         }
         let epoch_start = EpochStart::default();

@@ -364,7 +364,7 @@ pub(super) const OF_DISKS: &[Mutant] = &[
         name: "durable-member-gives-up",
         package: ENGINE,
         file: "cluster/node/members.rs",
-        right: "member.replica.version() < VERSION_DURABLE",
+        right: "!member.replica.version().has_durable_log()",
         wrong: "true",
     },
     Mutant {
@@ -378,7 +378,7 @@ pub(super) const OF_DISKS: &[Mutant] = &[
         name: "tokens-lifted-during-an-upgrade",
         package: ENGINE,
         file: "cluster/node/propose.rs",
-        right: "self.replica().version() >= VERSION_DURABLE",
+        right: "self.replica().version().has_durable_log()",
         wrong: "true",
     },
     Mutant {

@@ -44,7 +44,7 @@ pub(super) const OF_HOLDS: &[Mutant] = &[
         name: "renewal-written-before-all-know-it",
         package: ENGINE,
         file: "cluster/node/propose.rs",
-        right: "self.replica().version() >= VERSION_LONG_HOLDS",
+        right: "self.replica().version().has_long_holds()",
         wrong: "true",
     },
     Mutant {

@@ -66,7 +66,7 @@ pub(super) const OF_LINE: &[Mutant] = &[
         name: "since-written-before-all-know-it",
         package: ENGINE,
         file: "cluster/log/batch.rs",
-        right: "version >= VERSION_SINCE",
+        right: "version.has_enqueue_times()",
         wrong: "true",
     },
     Mutant {

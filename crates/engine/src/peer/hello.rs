@@ -1,5 +1,6 @@
 //! The handshake messages between nodes. See "Handshake" in the cluster protocol.
 
+use super::version::Version;
 use std::fmt;
 
 /// Starts the hello of the side that opened the connection.
@@ -8,9 +9,6 @@ const DIALER_MAGIC: [u8; 8] = *b"TCKPEER\0";
 const ACCEPTOR_MAGIC: [u8; 8] = *b"TCKNODE\0";
 /// The version of the handshake, in the dialer's hello. Nodes refuse any other.
 const HANDSHAKE_VERSION: u16 = 1;
-/// The newest version of the cluster protocol that this program supports. It is sent in the
-/// acceptor's hello, in a field that nodes of version 1 ignore.
-pub const PEER_VERSION: u16 = 5;
 pub const DIALER_HELLO_SIZE_BYTES: usize = 8 + 2 + 1 + 1 + 1 + 8 + 32 + 32;
 pub const ACCEPTOR_HELLO_SIZE_BYTES: usize = 8 + 2 + 1 + 1 + 8 + 32;
 
@@ -47,7 +45,7 @@ pub struct PeerProcess {
     /// A random id that distinguishes the successive processes of a slot.
     pub incarnation: u64,
     /// The newest version of the cluster protocol that the process supports.
-    pub version: u16,
+    pub version: Version,
 }
 
 /// Whether the acceptor accepts the connection, or why not. Sent in its hello and again after the
@@ -155,7 +153,7 @@ impl AcceptorHello {
     pub fn encode(&self) -> [u8; ACCEPTOR_HELLO_SIZE_BYTES] {
         let mut bytes = [0; ACCEPTOR_HELLO_SIZE_BYTES];
         bytes[..8].copy_from_slice(&ACCEPTOR_MAGIC);
-        bytes[8..10].copy_from_slice(&self.process.version.to_be_bytes());
+        bytes[8..10].copy_from_slice(&self.process.version.0.to_be_bytes());
         bytes[10] = self.verdict.byte();
         bytes[11] = self.slot;
         bytes[12..20].copy_from_slice(&self.process.incarnation.to_be_bytes());
@@ -172,7 +170,7 @@ impl AcceptorHello {
             slot: bytes[11],
             process: PeerProcess {
                 incarnation: u64::from_be_bytes(array(bytes, 12)),
-                version: u16::from_be_bytes(array(bytes, 8)),
+                version: Version(u16::from_be_bytes(array(bytes, 8))),
             },
             nonce: array(bytes, 20),
         })
@@ -198,7 +196,7 @@ mod tests {
             nonce: [4; 32],
         };
         assert_eq!(DialerHello::decode(&dialer.encode()), Ok(Ok(dialer)));
-        let process = PeerProcess { incarnation: 9, version: 7 };
+        let process = PeerProcess { incarnation: 9, version: Version(7) };
         let acceptor = AcceptorHello { verdict: Verdict::Slot, slot: 1, process, nonce: [5; 32] };
         assert_eq!(AcceptorHello::decode(&acceptor.encode()), Ok(acceptor));
     }

@@ -11,4 +11,5 @@ mod scan;
 mod split_append;
 #[cfg(test)]
 mod tests;
+pub mod version;
 pub mod wire;

@@ -12,6 +12,7 @@ use super::message::{
     Checksum, EpochRecord, EpochStart, FreshStatus, LeaseLimit, LeaseRecord, Lineage, MemberReport,
     Orphan, PeerMessage, PeerStatus,
 };
+use super::version::Version;
 use super::wire::kind;
 use crate::fuzzing::exercise;
 use bytes::Bytes;
@@ -241,7 +242,7 @@ fn hellos_match_the_vectors() {
     let acceptor = AcceptorHello {
         verdict: Verdict::Accepted,
         slot: 1,
-        process: PeerProcess { incarnation: 0x8877_6655_4433_2211, version: 4 },
+        process: PeerProcess { incarnation: 0x8877_6655_4433_2211, version: Version(4) },
         nonce: [0x0a; 32],
     };
     assert_eq!(acceptor.encode().as_slice(), vectors["peer-002-acceptor-hello"]);

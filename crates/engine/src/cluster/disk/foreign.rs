@@ -8,7 +8,7 @@ use super::old_formats::Stopped;
 use super::open::Content;
 use super::recovery::{Recovered, Recovery};
 use crate::cluster::log::replica::Replica;
-use crate::peer::hello::PEER_VERSION;
+use crate::peer::version::Version;
 use std::time::Duration;
 use ticketing_lock_core::limits::LEASE_SECONDS_MAX;
 use ticketing_lock_core::{Instant, LockTable, TableLimits, lease_time};
@@ -63,7 +63,7 @@ fn restore(
 ) -> Option<Instant> {
     let (entries, applied, end) = match content {
         Content::Marker(marker @ Marker { state: MarkerState::Member(member, id), .. }) => {
-            let recovery = Recovery { replica, version: PEER_VERSION, memory_left };
+            let recovery = Recovery { replica, version: Version::NEWEST, memory_left };
             let Recovered { log, record, .. } =
                 recovery.run(files, member.node, id, &LogSpace::new(marker)).ok()?;
             (log.entries, log.applied, record.time)

@@ -12,8 +12,8 @@ use super::simulated::{Directory, SimulatedFiles};
 use super::store::{Sizes, Store};
 use crate::cluster::log::batch::Batch;
 use crate::cluster::log::replica::Replica;
-use crate::peer::hello::PEER_VERSION;
 use crate::peer::message::EpochStart;
+use crate::peer::version::Version;
 use bytes::Bytes;
 use ticketing_lock_core::{Command, Instant, Owner, SessionId, Stored, TableLimits};
 use ticketing_raft_log::limits::ELECTION_TICKS_MAX;
@@ -24,7 +24,7 @@ pub(super) const RECORD_COUNT: u64 = 3;
 pub(super) const NOW: Instant = Instant::from_nanos(0);
 pub(super) const SETTINGS: OpenSettings<'static> = OpenSettings {
     slot: 1,
-    version: PEER_VERSION,
+    version: Version::NEWEST,
     table: TableLimits { key_count_max: 100_000, waiters_per_key_max: 10 },
     hash_seed: [7; 16],
     seed: 1,
@@ -41,7 +41,7 @@ pub(super) fn record(number: u64) -> Record {
     let owner = Owner { session: SessionId::new(1, 1), request_id: number };
     let command =
         Command::Acquire { owner, wait_seconds: 0, lease_seconds: 8, keys: &[&key], since: 0 };
-    batch.push(command, PEER_VERSION);
+    batch.push(command, Version::NEWEST);
     let payload = Payload::Data(Bytes::copy_from_slice(batch.bytes()));
     let entries = vec![Entry { index: number + 1, term: 2, payload }];
     Record {
@@ -49,7 +49,7 @@ pub(super) fn record(number: u64) -> Record {
         time: Instant::from_nanos(number * 1_000_000_000),
         token_last: number,
         restart_count: 0,
-        version: PEER_VERSION,
+        version: Version::NEWEST,
     }
 }
 

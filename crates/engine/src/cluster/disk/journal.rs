@@ -9,6 +9,7 @@ use super::sync_times::SyncTimes;
 use crate::cluster::log::replica::Replica;
 use crate::cluster::membership::member::Member;
 use crate::limits::{DISK_LOOK_PAUSE, DISK_LOOK_PAUSE_WITH_LOCKS, DISK_RETRY_PAUSE, DISK_TIME_MAX};
+use crate::peer::version::Version;
 use crate::requests::histogram::Histogram;
 use bytes::Bytes;
 use std::time::Duration;
@@ -48,7 +49,7 @@ enum Disk {
 #[derive(Debug)]
 pub(crate) struct Journal {
     slot: u8,
-    version: u16,
+    version: Version,
     sizes: Sizes,
     /// The token floor for the next marker job. Each log record raises it to the latest token.
     token_floor: u64,
@@ -86,7 +87,7 @@ pub(crate) struct Journal {
 }
 
 impl Journal {
-    pub(crate) fn new(slot: u8, version: u16, sizes: Sizes, token_floor: u64) -> Self {
+    pub(crate) fn new(slot: u8, version: Version, sizes: Sizes, token_floor: u64) -> Self {
         Self {
             slot,
             version,

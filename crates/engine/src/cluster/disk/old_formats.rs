@@ -11,6 +11,7 @@ use super::record::{Record, Snapshot, membership};
 use crate::cluster::log::replica::snapshot_prefix;
 use crate::peer::convert::entry_from_wire;
 use crate::peer::message::EpochStart;
+use crate::peer::version::Version;
 use crate::peer::wire;
 use prost::Message;
 use std::io;
@@ -83,7 +84,7 @@ impl Stopped {
         let (head, table) = rest.split_at_checked(u32::from_be_bytes(*head_size) as usize)?;
         let head = Head::decode(head).ok()?;
         let table_offset = file.len() - table.len();
-        let prefix = snapshot_prefix(head.version_used.try_into().ok()?, || head.clients);
+        let prefix = snapshot_prefix(Version(head.version_used.try_into().ok()?), || head.clients);
         file.splice(..table_offset, prefix);
 
         let entries = head.entries.into_iter().map(entry_from_wire);
@@ -103,7 +104,7 @@ impl Stopped {
             time,
             token_last: head.token_floor,
             restart_count: head.omitted_count.saturating_add(head.earlier.len() as u64),
-            version: head.version_known.try_into().ok()?,
+            version: Version(head.version_known.try_into().ok()?),
         };
 
         let old_lease_seconds = head.old_lease_seconds.try_into().ok()?;

@@ -6,6 +6,7 @@
 
 use super::marker::LogId;
 use crate::peer::convert::{entry_from_wire, entry_to_wire, node_id, node_ids};
+use crate::peer::version::Version;
 use crate::peer::wire;
 use bytes::Bytes;
 use prost::Message;
@@ -29,7 +30,7 @@ pub(crate) struct Record {
     /// How many processes ran as this member before the one that wrote the record.
     pub(super) restart_count: u64,
     /// The newest version of the cluster protocol that the process knows.
-    pub(super) version: u16,
+    pub(super) version: Version,
 }
 
 /// Describes the snapshot from which a log file starts.
@@ -122,7 +123,7 @@ impl Record {
     /// Replaces the content of `out` with the encoded record, padded to a whole number of blocks.
     pub(super) fn encode(&self, base: Option<&Base>, sequence: u64, id: &LogId, out: &mut Vec<u8>) {
         let content = Content {
-            version: self.version.into(),
+            version: self.version.0.into(),
             restart_count: self.restart_count,
             nanoseconds: self.time.as_nanos(),
             token_last: self.token_last,
@@ -162,7 +163,7 @@ impl Record {
             time: Instant::from_nanos(content.nanoseconds),
             token_last: content.token_last,
             restart_count: content.restart_count,
-            version: content.version.try_into().ok()?,
+            version: Version(content.version.try_into().ok()?),
         };
 
         match content.base {

@@ -6,6 +6,7 @@ use super::log_space::LogSpace;
 use super::marker::LogId;
 use super::record::{Base, Record};
 use crate::cluster::log::replica::Replica;
+use crate::peer::version::Version;
 use std::io;
 use ticketing_lock_core::{Instant, SnapshotFault};
 use ticketing_raft_log::{NodeId, Replay, SavedLog};
@@ -73,7 +74,7 @@ pub(super) struct Recovered {
 pub(super) struct Recovery<'a> {
     pub(super) replica: &'a mut Replica,
     /// The newest version of the cluster protocol that this process knows.
-    pub(super) version: u16,
+    pub(super) version: Version,
     pub(super) memory_left: &'a dyn Fn() -> usize,
 }
 

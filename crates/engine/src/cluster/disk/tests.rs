@@ -7,6 +7,7 @@ use super::marker::Marker;
 use super::record::{BLOCK_SIZE_BYTES, HEAD_SIZE_BYTES, Record};
 use super::simulated::{Directory, SimulatedFiles};
 use super::*;
+use crate::peer::version::Version;
 use crate::requests::Clients;
 use std::time::Duration;
 use ticketing_lock_core::{LockTable, lease_time};
@@ -347,7 +348,7 @@ fn a_newer_version_a_read_error_and_too_little_memory_change_nothing() {
         marker.extend(*blake3::hash(marker).as_bytes());
     });
     let (newer_log, mut store) = written(&sample());
-    let newer = Record { version: SETTINGS.version + 1, ..record(RECORD_COUNT + 1) };
+    let newer = Record { version: Version(SETTINGS.version.0 + 1), ..record(RECORD_COUNT + 1) };
     append(&mut store, newer).expect("the disk works");
     let (unreadable, _) = written(&sample());
     unreadable.faults().do_reads_fail = true;

@@ -3,10 +3,10 @@
 
 use super::capacity::Room;
 use super::round_trips::RoundTrips;
-use crate::cluster::log::versions::{VERSION_DURABLE, VERSION_FIRST, VERSION_WITHDRAWALS};
 use crate::limits::PREDECESSOR_TIME;
 use crate::peer::hello::PeerProcess;
 use crate::peer::message::{DrainReport, Fitness};
+use crate::peer::version::Version;
 use std::ops::{Index, IndexMut};
 use std::time::Duration;
 use ticketing_lock_core::Instant;
@@ -49,30 +49,28 @@ impl Peer {
     }
 
     /// The newest protocol version of the linked process.
-    pub(crate) fn version(&self) -> Option<u16> {
-        let released =
-            |version| if version < VERSION_WITHDRAWALS { VERSION_FIRST } else { version };
-        self.process.map(|process| released(process.version))
+    pub(crate) fn version(&self) -> Option<Version> {
+        self.process.map(|process| process.version.released())
     }
 
     /// The newest protocol version of a process, which only a link to that process reveals.
-    pub(crate) fn version_of(&self, incarnation: u64) -> Option<u16> {
+    pub(crate) fn version_of(&self, incarnation: u64) -> Option<Version> {
         self.version().filter(|_| self.is_linked(incarnation))
     }
 
-    pub(crate) fn knows(&self, incarnation: u64, version: u16) -> bool {
-        self.version_of(incarnation).unwrap_or(VERSION_FIRST) >= version
+    pub(crate) fn knows(&self, incarnation: u64, version: Version) -> bool {
+        self.version_of(incarnation).unwrap_or(Version::FIRST) >= version
     }
 
     /// Whether this node has a link to the process, and its version supports the durable log.
     pub(crate) fn is_durable(&self, incarnation: u64) -> bool {
-        self.knows(incarnation, VERSION_DURABLE)
+        self.version_of(incarnation).is_some_and(Version::has_durable_log)
     }
 
     /// Whether the linked process is too old to send reports. As a follower, such a process is only
     /// heard by its leader.
     pub(crate) fn is_quiet(&self) -> bool {
-        self.version() == Some(VERSION_FIRST)
+        self.version().is_some_and(|version| !version.has_reports())
     }
 
     /// Whether the linked process is known to be too old to support drains.
@@ -124,7 +122,7 @@ impl Peers {
     }
 
     /// Whether every other slot has a linked process whose version `has_feature`.
-    pub(crate) fn all_support(&self, has_feature: impl Fn(u16) -> bool) -> bool {
+    pub(crate) fn all_support(&self, has_feature: impl Fn(Version) -> bool) -> bool {
         let supporting = self.iter().filter(|peer| peer.version().is_some_and(&has_feature));
         supporting.count() + 1 >= self.0.len()
     }

@@ -7,6 +7,7 @@ use super::unanswered::{Kind, Unanswered};
 use crate::cluster::log::batch::{Operation, Operations};
 use crate::cluster::log::orphans::Orphans;
 use crate::peer::message::Orphan;
+use crate::peer::version::Version;
 use crate::requests::histogram::Histogram;
 use crate::requests::replies::request_id;
 use crate::requests::sessions::Sessions;
@@ -27,7 +28,7 @@ pub(crate) struct Leadership {
     recorded_clients: Vec<Option<SessionId>>,
     has_applied_own_entry: bool,
     has_raised_token_floor: bool,
-    proposed_version: u16,
+    proposed_version: Option<Version>,
 }
 
 impl Leadership {
@@ -87,13 +88,13 @@ impl Leadership {
         !std::mem::replace(&mut self.has_raised_token_floor, true)
     }
 
-    /// The version of the protocol that this leader has proposed to use. 0 if none.
-    pub(crate) const fn proposed_version(&self) -> u16 {
+    /// The version of the protocol that this leader has proposed to use, if any.
+    pub(crate) const fn proposed_version(&self) -> Option<Version> {
         self.proposed_version
     }
 
-    pub(crate) const fn set_proposed_version(&mut self, proposed: u16) {
-        self.proposed_version = proposed;
+    pub(crate) const fn set_proposed_version(&mut self, proposed: Version) {
+        self.proposed_version = Some(proposed);
     }
 
     /// Replicates a client's address before its session's first acquire of the term, so that every

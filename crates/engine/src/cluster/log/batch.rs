@@ -4,8 +4,8 @@
 //! big-endian. Keys are `count u8 · count × (size u8 · key)`. A malformed operation ends the entry,
 //! at the same place on every replica.
 
-use super::versions::{VERSION_LONG_HOLDS, VERSION_SINCE, VERSION_WITHDRAWALS};
 use crate::limits::{BATCH_SIZE_BYTES, BATCHES_IN_FLIGHT_MAX, PENDING_SIZE_BYTES_MAX};
+use crate::peer::version::Version;
 use crate::requests::clients::Client;
 use bytes::BytesMut;
 use ticketing_lock_core::limits::SET_KEY_COUNT_MAX;
@@ -88,10 +88,10 @@ impl Batch {
 
     /// Appends a command, encoded so that replicas of protocol `version` can read it.
     #[cfg_attr(not(debug_assertions), inline(always))]
-    pub(crate) fn push(&mut self, command: Command<'_>, version: u16) {
+    pub(crate) fn push(&mut self, command: Command<'_>, version: Version) {
         match command {
             Command::Acquire { owner, wait_seconds, lease_seconds, keys, since } => {
-                let has_since = since > 0 && version >= VERSION_SINCE;
+                let has_since = since > 0 && version.has_enqueue_times();
                 let kind = if has_since { kind::ACQUIRE_SINCE } else { kind::ACQUIRE };
                 self.request(kind, owner, [wait_seconds, lease_seconds], keys);
                 if has_since {
@@ -123,7 +123,7 @@ impl Batch {
                 self.array([kind::RAISE_TOKEN_FLOOR]);
                 self.u64(floor);
             }
-            Command::Reclaim { owner, token } if version < VERSION_WITHDRAWALS => {
+            Command::Reclaim { owner, token } if !version.has_withdrawals() => {
                 self.array([kind::RECLAIM]);
                 self.u64(owner.session.get());
                 self.u64(token);
@@ -137,7 +137,7 @@ impl Batch {
                 self.request(kind::RELEASE, owner, token.to_be_bytes(), keys);
             }
             Command::Renew { owner, token, key } => {
-                assert!(version >= VERSION_LONG_HOLDS, "not understood by all replicas");
+                assert!(version.has_long_holds(), "not understood by all replicas");
                 self.request(kind::RENEW, owner, token.to_be_bytes(), &[key]);
             }
             Command::TimeOut { arrival } => {
@@ -145,7 +145,7 @@ impl Batch {
                 self.u64(arrival);
             }
             Command::Withdraw { owner, target } => {
-                assert!(version >= VERSION_WITHDRAWALS, "not understood by all replicas");
+                assert!(version.has_withdrawals(), "not understood by all replicas");
                 self.array([kind::WITHDRAW]);
                 self.owner(owner);
                 self.owner(target);
@@ -154,9 +154,9 @@ impl Batch {
     }
 
     /// Appends an operation that switches the cluster to protocol `version`.
-    pub(crate) fn push_version(&mut self, version: u16) {
+    pub(crate) fn push_version(&mut self, version: Version) {
         self.array([kind::USE_VERSION]);
-        self.bytes.extend_from_slice(&version.to_be_bytes());
+        self.bytes.extend_from_slice(&version.0.to_be_bytes());
     }
 
     /// Appends the address of a session's client.
@@ -240,7 +240,7 @@ pub(crate) enum Operation<'a> {
     /// A checksum written by a leader of an earlier version. It has no effect.
     Compare,
     /// All members know this version of the protocol.
-    UseVersion(u16),
+    UseVersion(Version),
 }
 
 /// Decodes the operations of an entry.
@@ -316,7 +316,7 @@ impl<'a> Operations<'a> {
             }
             kind::TIME_OUT => Command::TimeOut { arrival: self.u64()? },
             kind::USE_VERSION => {
-                return Some(Operation::UseVersion(u16::from_be_bytes(self.array()?)));
+                return Some(Operation::UseVersion(Version(u16::from_be_bytes(self.array()?))));
             }
             kind::WITHDRAW => Command::Withdraw { owner: self.owner()?, target: self.owner()? },
             _ => return None,
@@ -360,7 +360,6 @@ impl<'a> Operations<'a> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::cluster::log::versions::VERSION_FIRST;
 
     fn commands() -> Vec<Command<'static>> {
         let owner = Owner { session: SessionId::new(7, 3), request_id: u64::MAX };
@@ -390,9 +389,9 @@ mod tests {
     fn entry() -> Vec<u8> {
         let mut batch = Batch::default();
         for command in commands() {
-            batch.push(command, VERSION_SINCE);
+            batch.push(command, Version(5));
         }
-        batch.push_version(2);
+        batch.push_version(Version(2));
         batch.push_client(client());
         [batch.bytes(), &[kind::COMPARE], &[4; 16]].concat()
     }
@@ -404,7 +403,7 @@ mod tests {
         for command in commands() {
             assert_eq!(operations.next(), Some(Operation::Command(command)));
         }
-        assert_eq!(operations.next(), Some(Operation::UseVersion(2)));
+        assert_eq!(operations.next(), Some(Operation::UseVersion(Version(2))));
         assert_eq!(operations.next(), Some(Operation::Client(client())));
         assert_eq!(operations.next(), Some(Operation::Compare));
         assert_eq!(operations.next(), None);
@@ -426,8 +425,8 @@ mod tests {
     #[test]
     fn entry_bytes_are_stable() {
         let mut batch = Batch::default();
-        batch.push(Command::RaiseTokenFloor { floor: 258 }, VERSION_FIRST);
-        batch.push(Command::Expire { token: 3, key: b"k" }, VERSION_FIRST);
+        batch.push(Command::RaiseTokenFloor { floor: 258 }, Version::FIRST);
+        batch.push(Command::Expire { token: 3, key: b"k" }, Version::FIRST);
         let bytes = [1, 7, 0, 0, 0, 0, 0, 0, 1, 2, 6, 0, 0, 0, 0, 0, 0, 0, 3, 1, 1, b'k'];
         assert_eq!(batch.bytes(), bytes);
 
@@ -452,7 +451,7 @@ mod tests {
         ];
         let entries = commands.map(|command| {
             let mut batch = Batch::default();
-            batch.push(command, VERSION_LONG_HOLDS);
+            batch.push(command, Version(5));
             batch.bytes.to_vec()
         });
         assert_eq!(entries[..], vectors(include_str!("../../../../../vectors/peer/holds.json")));
@@ -477,11 +476,11 @@ mod tests {
         };
         let commands =
             [acquire(&[b"a"], 0), acquire(&[b"a"], (1 << 40) + 258), acquire(&[b"a", b"bb"], 1)];
-        assert_eq!(commands.map(|command| encoded(command, VERSION_SINCE))[..], vectors);
+        assert_eq!(commands.map(|command| encoded(command, Version(5)))[..], vectors);
         for (command, bytes) in commands.into_iter().zip(&vectors) {
             assert_eq!(Operations::new(bytes).next(), Some(Operation::Command(command)));
         }
-        for version in [VERSION_FIRST, VERSION_WITHDRAWALS] {
+        for version in [Version::FIRST, Version(4)] {
             assert_eq!(encoded(commands[1], version), vectors[0]);
         }
     }
@@ -490,7 +489,7 @@ mod tests {
     fn a_replica_of_the_first_version_can_read_a_reclaim() {
         let owner = Owner { session: SessionId::new(1, 0), request_id: 5 };
         let mut batch = Batch::default();
-        batch.push(Command::Reclaim { owner, token: 2 }, VERSION_FIRST);
+        batch.push(Command::Reclaim { owner, token: 2 }, Version::FIRST);
         let bytes = batch.bytes();
         assert_eq!(bytes, [1, 8, 0, 0, 0, 0, 0, 0, 0, 1, 0, 0, 0, 0, 0, 0, 0, 2]);
         let owner = Owner { request_id: 0, ..owner };

@@ -8,11 +8,9 @@ use crate::cluster::leader::leadership::Leadership;
 use crate::cluster::leader::unanswered::Kind;
 use crate::cluster::log::batch::Batch;
 use crate::cluster::log::orphans::had_client;
-use crate::cluster::log::versions::{
-    VERSION_DURABLE, VERSION_FIRST, VERSION_LONG_HOLDS, VERSION_WITHDRAWALS,
-};
 use crate::limits::{DRAIN_REQUEST_TIME_MAX, DUE_COUNT_PER_TURN_MAX, PENDING_SIZE_BYTES_MAX};
 use crate::peer::message::Orphan;
+use crate::peer::version::Version;
 use crate::requests::command::KeyList;
 use crate::requests::holders::Holders;
 use crate::requests::key_log::KeyLog;
@@ -110,7 +108,7 @@ impl Locks for Node {
 
     #[inline]
     fn supports_withdrawals(&self) -> bool {
-        self.replica().version() >= VERSION_WITHDRAWALS
+        self.replica().version().has_withdrawals()
     }
 
     #[cfg_attr(not(debug_assertions), inline(always))]
@@ -142,14 +140,13 @@ impl Locks for Node {
         since: u64,
         _: Instant,
     ) {
-        let supports_withdrawals = self.supports_withdrawals();
         let leadership = self.leadership.as_mut().expect("only a leader admits requests");
         let member = self.member.as_mut().expect("a leader is a member");
 
         member.replica.expect_keys(acquire.key_count());
         leadership.unanswered_mut().add(owner, Kind::Acquire);
         sessions.begin_waiting(owner.session);
-        if supports_withdrawals {
+        if member.replica.version().records_clients() {
             leadership.record_client(sessions, owner.session);
         }
 
@@ -160,14 +157,14 @@ impl Locks for Node {
         if self.stalls() {
             return Admission::Later;
         }
-        if self.replica().version() >= VERSION_LONG_HOLDS {
+        if self.replica().version().has_long_holds() {
             return Admission::Now;
         }
         // `BadKey` (`E` 1) makes a client give up on a new long hold. If the cluster is about to
         // agree on a version with long holds, reply `NotActive` instead, so that the client
         // retries.
-        let is_coming = self.versions.own() >= VERSION_LONG_HOLDS
-            && self.peers.all_support(|version| version >= VERSION_LONG_HOLDS);
+        let is_coming =
+            self.versions.own().has_long_holds() && self.peers.all_support(Version::has_long_holds);
         Admission::Never(if is_coming { ErrorCode::NotActive } else { ErrorCode::BadKey })
     }
 
@@ -214,8 +211,8 @@ impl Locks for Node {
     /// the 20-bit index in their low half, so under that version the random bits go in the high
     /// half.
     fn unique_bits(&self, random: u64) -> u64 {
-        let is_first = self.replica().version() == VERSION_FIRST;
-        if is_first { random << (u32::BITS - SESSION_INDEX_BITS) } else { random }
+        let is_narrow = !self.replica().version().has_wide_session_ids();
+        if is_narrow { random << (u32::BITS - SESSION_INDEX_BITS) } else { random }
     }
 
     fn session_opened(&mut self, sessions: &mut Sessions, session: SessionId) {
@@ -339,7 +336,7 @@ impl Node {
     /// from a backup doesn't repeat tokens. This needs protocol version 5, because nodes of version
     /// 4 could start a new epoch below the raised floor.
     pub(super) fn raise_token_floor(&mut self, now: Instant) {
-        if self.replica().version() >= VERSION_DURABLE
+        if self.replica().version().has_durable_log()
             && self.leadership.as_mut().is_some_and(Leadership::take_token_floor_raise)
         {
             let floor = self.settings.bootstrap.clock_floor(now);

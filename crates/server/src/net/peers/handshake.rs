@@ -8,9 +8,10 @@ use std::fmt;
 use std::io;
 use ticketing_auth::{PEER_PROOF_SIZE_BYTES, PeerSide, PeerTokens};
 use ticketing_engine::peer::hello::{
-    ACCEPTOR_HELLO_SIZE_BYTES, AcceptorHello, DIALER_HELLO_SIZE_BYTES, DialerHello, PEER_VERSION,
-    PeerProcess, Purpose, Verdict,
+    ACCEPTOR_HELLO_SIZE_BYTES, AcceptorHello, DIALER_HELLO_SIZE_BYTES, DialerHello, PeerProcess,
+    Purpose, Verdict,
 };
+use ticketing_engine::peer::version::Version;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
 /// The errors which mean that the peer closed the connection, for example because only one side
@@ -136,7 +137,7 @@ pub(super) async fn accept(
     let answer = AcceptorHello {
         verdict,
         slot: peers.config.slot,
-        process: PeerProcess { incarnation: peers.incarnation, version: PEER_VERSION },
+        process: PeerProcess { incarnation: peers.incarnation, version: Version::NEWEST },
         nonce: nonce()?,
     };
     let answer = answer.encode();

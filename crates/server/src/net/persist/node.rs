@@ -14,7 +14,7 @@ use std::sync::mpsc::{Receiver, Sender, channel};
 use std::thread::{self, Thread};
 use ticketing_engine::cluster::disk::{self, Files, Finding, OpenSettings, Outcome, Sizes, Store};
 use ticketing_engine::cluster::node::{Node, NodeSettings};
-use ticketing_engine::peer::hello::PEER_VERSION;
+use ticketing_engine::peer::version::Version;
 use ticketing_lock_core::Instant;
 use tokio::sync::oneshot;
 use tokio::time;
@@ -58,7 +58,7 @@ pub(crate) fn restart(
 pub(super) fn open_settings(node: &NodeSettings, log_id: [u8; 32]) -> OpenSettings<'static> {
     OpenSettings {
         slot: node.bootstrap.slot,
-        version: PEER_VERSION,
+        version: Version::NEWEST,
         table: node.table,
         hash_seed: node.hash_seed,
         seed: node.seed,

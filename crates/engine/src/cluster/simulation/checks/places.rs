@@ -6,7 +6,6 @@
 //! stalled, the moment at which its input is read is unknown, so a place is a range.
 
 use super::invariants::KEY_COUNT;
-use crate::cluster::log::versions::VERSION_SINCE;
 use crate::cluster::simulation::world::Process;
 use crate::cluster::simulation::world::call::names;
 use std::collections::BTreeMap;
@@ -31,7 +30,7 @@ impl Moment {
         Self {
             incarnation: process.incarnation,
             microseconds: (now.as_nanos() / 1_000) as i64,
-            knows_notes: process.view().replica.version() >= VERSION_SINCE,
+            knows_notes: process.view().replica.version().has_enqueue_times(),
             leads: process.view().leadership.is_some(),
             is_stalled: process.stalled.contains_key(&client),
         }

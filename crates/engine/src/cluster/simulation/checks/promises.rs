@@ -1,7 +1,6 @@
 //! What members have told each other, and have to stand by. A broken promise does harm only after
 //! further faults, so the promise itself is checked.
 
-use crate::cluster::log::versions::VERSION_WITHDRAWALS;
 use crate::cluster::node::view::{View, view, view_mut};
 use crate::cluster::node::{Exit, Node};
 use crate::cluster::simulation::world::Simulation;
@@ -58,7 +57,7 @@ impl Promises {
     }
 
     pub(crate) fn record_client(&mut self, locks: &View<'_>, session: SessionId, at: SocketAddr) {
-        if locks.replica.version() >= VERSION_WITHDRAWALS {
+        if locks.replica.version().records_clients() {
             self.clients.insert(session, at);
         }
     }

@@ -2,8 +2,9 @@
 //! several further faults, so the refusal itself is checked.
 
 use crate::cluster::simulation::world::Simulation;
-use crate::peer::hello::{PEER_VERSION, PeerProcess};
+use crate::peer::hello::PeerProcess;
 use crate::peer::message::PeerMessage;
+use crate::peer::version::Version;
 use ticketing_raft_log::{Body, MemberStatus, Message, NodeId, RaftLog, Role};
 
 /// The incarnation of a second process in some slot.
@@ -73,7 +74,7 @@ impl Simulation {
             return;
         }
         self.with(leader, process.incarnation, |process, now| {
-            let new = PeerProcess { incarnation: IMPOSTOR, version: PEER_VERSION };
+            let new = PeerProcess { incarnation: IMPOSTOR, version: Version::NEWEST };
             process.engine.set_link(slot, Some(new));
             process.engine.peer_message(slot, IMPOSTOR, PeerMessage::Join, now).expect("valid");
             process.engine.set_link(slot, Some(old));

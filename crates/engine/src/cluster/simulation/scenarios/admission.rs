@@ -3,8 +3,9 @@
 use crate::cluster::node::view::send_admitted;
 use crate::cluster::simulation::faults::MISCONFIGURED;
 use crate::cluster::simulation::world::Simulation;
-use crate::peer::hello::{PEER_VERSION, PeerProcess};
+use crate::peer::hello::PeerProcess;
 use crate::peer::message::{EpochStart, FreshStatus, PeerMessage, PeerStatus};
+use crate::peer::version::Version;
 use ticketing_raft_log::NodeId;
 use ticketing_test_models::network::LinkState;
 
@@ -59,7 +60,7 @@ impl Simulation {
 
 /// A process of the current version.
 fn current(incarnation: u64) -> PeerProcess {
-    PeerProcess { incarnation, version: PEER_VERSION }
+    PeerProcess { incarnation, version: Version::NEWEST }
 }
 
 /// A cluster in which a follower has been restarted and has not asked for admission yet. Returns

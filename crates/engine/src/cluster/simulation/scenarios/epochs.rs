@@ -1,10 +1,10 @@
 //! Clusters that have lost most state directories, and begin again with an operator's permits.
 
 use crate::cluster::disk::permit;
-use crate::cluster::log::versions::VERSION_WITHDRAWALS;
 use crate::cluster::membership::waiting::WaitReason;
 use crate::cluster::simulation::world::Simulation;
 use crate::cluster::simulation::world::directories::START_MICROSECONDS;
+use crate::peer::version::Version;
 use std::ops::Range;
 use ticketing_test_models::network::LinkState;
 
@@ -195,10 +195,7 @@ impl Simulation {
         simulation.conditions.old_slot = Some(2);
         simulation.keep_directories(0..3);
         simulation.run(START_MICROSECONDS / 4);
-        assert_eq!(
-            simulation.running(0).expect("runs").view().replica.version(),
-            VERSION_WITHDRAWALS
-        );
+        assert_eq!(simulation.running(0).expect("runs").view().replica.version(), Version(4));
         simulation
     }
 }

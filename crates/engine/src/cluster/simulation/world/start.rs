@@ -6,10 +6,10 @@ use super::single::StateFile;
 use super::{Process, Simulation};
 use crate::cluster::disk::simulated::SimulatedFiles;
 use crate::cluster::disk::{FileId, Finding, OpenError, OpenSettings, StartupState, Store, open};
-use crate::cluster::log::versions::VERSION_LONG_HOLDS;
 use crate::cluster::membership::slot_history::BootstrapSettings;
 use crate::cluster::node::view::{view, view_mut};
 use crate::cluster::node::{Node, NodeSettings};
+use crate::peer::version::Version;
 use crate::requests::Engine;
 use std::collections::BTreeMap;
 use ticketing_lock_core::{Instant, TableLimits};
@@ -69,7 +69,7 @@ impl Simulation {
         view_mut(&mut locks).versions.pretend(version);
         let mut engine = Engine::over(locks, 100, 100);
         let is_off = self.conditions.mixes_settings && self.world.random.one_in(2);
-        engine.allow_long_holds(version >= VERSION_LONG_HOLDS && !is_off);
+        engine.allow_long_holds(version.has_long_holds() && !is_off);
         self.add_process(engine, writer);
     }
 
@@ -77,7 +77,7 @@ impl Simulation {
     fn open_directory(
         &mut self,
         node: &NodeSettings,
-        version: u16,
+        version: Version,
     ) -> Option<(Store<SimulatedFiles>, StartupState)> {
         let BootstrapSettings { slot, slot_count, incarnation, .. } = node.bootstrap;
         let is_cut = self.is_faulting && self.world.random.one_in(10);
