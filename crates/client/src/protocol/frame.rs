@@ -31,6 +31,10 @@ pub(crate) fn encode<'a>(
         (Operation::Release { token }, Keys::Set(_)) => {
             encode_release_set(buffer, request_id, *token, keys.bytes())
         }
+        (Operation::Withdraw { target }, _) => {
+            let key = keys.bytes().next().expect("a withdrawal has a key");
+            encode_release(buffer, request_id, *target, key)
+        }
         (Operation::Renew { token, .. }, _) => {
             let key = keys.bytes().next().expect("a grant has a key");
             Restart { request_id, token: *token, key }.encode(buffer)
