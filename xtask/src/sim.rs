@@ -43,7 +43,7 @@ pub(crate) const SIMULATIONS: [Simulation; 3] = [
 
 #[derive(clap::Args)]
 pub(crate) struct Arguments {
-    /// Run only this seed.
+    /// Run only this seed, and print a timeline of its faults, events and clients' outcomes.
     #[arg(long, conflicts_with = "count")]
     seed: Option<u64>,
     /// Run this many seeds, starting from 0. Fewer than the default run without optimisation.
@@ -52,9 +52,10 @@ pub(crate) struct Arguments {
 }
 
 pub(crate) fn run(arguments: &Arguments) -> TaskResult {
-    let (name, value) = match arguments.seed {
-        Some(seed) => ("SEED", seed.to_string()),
-        None => ("COUNT", arguments.count.to_string()),
+    let number = arguments.seed.unwrap_or(arguments.count).to_string();
+    let variables: &[(&str, &str)] = match arguments.seed {
+        Some(_) => &[("SEED", &number), ("TIMELINE", "1")],
+        None => &[("COUNT", &number)],
     };
     // For few seeds, the optimised build takes longer than it saves.
     let is_long = arguments.seed.is_none() && arguments.count >= SEED_COUNT;
@@ -69,7 +70,7 @@ pub(crate) fn run(arguments: &Arguments) -> TaskResult {
         if !read_cargo(&[&words[..], &["--", "--list"]].concat())?.contains(&test) {
             return Err(format!("{package} has no test {test}; update `SIMULATIONS`"));
         }
-        run_cargo_with(&words, &[(name, &value)])?;
+        run_cargo_with(&words, variables)?;
     }
     Ok(())
 }

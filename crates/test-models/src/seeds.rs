@@ -11,9 +11,17 @@ const SEEDS_PER_REPORT: u64 = 250;
 /// Runs the first `count` seeds on all processors. `COUNT` overrides the number of seeds, and
 /// `RUST_TEST_THREADS` that of the threads.
 pub fn run(count: u64, simulate: impl Fn(u64) + Sync) {
+    if let Some(seed) = find_failure(count, simulate) {
+        panic!("seed {seed} failed; SEED={seed} replays it");
+    }
+}
+
+/// Like [`run`], but returns a seed that has failed. The panic of the seed in `SEED` isn't caught.
+pub fn find_failure(count: u64, simulate: impl Fn(u64) + Sync) -> Option<u64> {
     let number = |name| std::env::var(name).ok().and_then(|text| text.parse::<u64>().ok());
     if let Some(seed) = number("SEED") {
-        return simulate(seed);
+        simulate(seed);
+        return None;
     }
     let count = number("COUNT").unwrap_or(count);
     let (next, failed) = (AtomicU64::new(0), Mutex::new(None));
@@ -40,7 +48,5 @@ pub fn run(count: u64, simulate: impl Fn(u64) + Sync) {
             scope.spawn(simulate_all);
         }
     });
-    if let Some(seed) = failed.into_inner().expect("no panic while it was held") {
-        panic!("seed {seed} failed; SEED={seed} replays it");
-    }
+    failed.into_inner().expect("no panic while it was held")
 }

@@ -13,6 +13,8 @@ use std::{fmt, io, thread};
 const TRIAL_TIME_MAX: Duration = Duration::from_secs(600);
 /// Longer messages are cut in the report.
 const MESSAGE_CHARACTER_COUNT_MAX: usize = 110;
+/// These tests compare texts, which even a harmless change can alter, so they catch no mutant.
+const TIMELINE_TESTS: &str = "simulation::timeline::";
 
 /// The test program of a simulation.
 pub(super) struct Program {
@@ -61,10 +63,17 @@ impl Trial<'_> {
         let seeds = format!("{}{SEEDS_TEST}", self.program.simulation.module);
         match self.seed {
             Some(seed) => command.args(["--exact", &seeds]).env("SEED", seed.to_string()),
-            None => command.args(["--skip", &seeds, self.program.simulation.scenarios]),
+            None => command.args([
+                "--skip",
+                &seeds,
+                "--skip",
+                TIMELINE_TESTS,
+                self.program.simulation.scenarios,
+            ]),
         };
         let mut child = command
             .env_remove("COUNT")
+            .env_remove("TIMELINE")
             .env_remove("RUST_TEST_NOCAPTURE")
             .env(patch::VARIABLE, mutant.unwrap_or_default())
             .env("RUST_BACKTRACE", "0")

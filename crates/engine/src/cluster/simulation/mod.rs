@@ -1,10 +1,12 @@
 //! Simulates whole clusters with clients in virtual time, under random faults from a seed. `SEED=n`
-//! replays one seed, `COUNT=n` runs many; `cargo xtask sim` does both.
+//! replays one seed, `TIMELINE=1` prints what happens in it, and `COUNT=n` runs many seeds.
+//! `cargo xtask sim` sets these variables.
 
 mod checks;
 mod faults;
 mod scenarios;
 mod single;
+mod timeline;
 mod world;
 
 use ticketing_test_models::seeds;
@@ -12,6 +14,15 @@ use world::Simulation;
 
 /// Duration of the faults, in microseconds.
 const FAULTY_MICROSECONDS: u64 = 10_000_000;
+
+/// How many seeds run unless `COUNT` is set.
+const SEED_COUNT: u64 = 10;
+
+fn run_seeds(simulate: fn(u64)) {
+    if let Some(seed) = seeds::find_failure(SEED_COUNT, simulate) {
+        panic!("seed {seed} failed; `cargo xtask sim --seed {seed}` prints its timeline");
+    }
+}
 
 fn run(seed: u64) {
     let slot_count = if seed.is_multiple_of(4) { 5 } else { 3 };
@@ -24,6 +35,8 @@ fn run(seed: u64) {
         3 => simulation.keep_directories((0..slot_count).filter(|slot| *slot != seed as u8 % 3)),
         _ => {}
     }
+    simulation.print_timeline();
+
     if seed % 11 < 3 {
         simulation.run_with_operator(first, FAULTY_MICROSECONDS);
     } else if seed % 11 == 3 {
@@ -45,7 +58,7 @@ fn run(seed: u64) {
 
 #[test]
 fn seeds_keep_every_invariant() {
-    seeds::run(10, run);
+    run_seeds(run);
 }
 
 #[test]

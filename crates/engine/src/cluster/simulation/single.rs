@@ -1,13 +1,12 @@
 //! A durable single server under all faults of its machine and its disk.
 
-use super::FAULTY_MICROSECONDS;
 use super::world::Simulation;
 use super::world::caller::{Caller, KEY, release};
 use super::world::client::Client;
 use super::world::event::Event;
+use super::{FAULTY_MICROSECONDS, run_seeds};
 use crate::cluster::disk::Side;
 use crate::requests::tests::acquire;
-use ticketing_test_models::seeds;
 use ticketing_wire_codec::{ErrorCode, Reply};
 
 impl Simulation {
@@ -49,6 +48,8 @@ fn run(seed: u64) {
         simulation.clients.iter_mut().for_each(Client::make_long_holds);
     }
     simulation.keep_directories(0..1);
+    simulation.print_timeline();
+
     if seed % 11 == 3 {
         simulation.run_with_freezes();
     } else {
@@ -72,7 +73,7 @@ fn it_says_that_it_does_not_serve_until_its_first_entry_is_synced() {
 
 #[test]
 fn seeds_keep_every_invariant() {
-    seeds::run(10, run);
+    run_seeds(run);
 }
 
 #[test]

@@ -1,11 +1,16 @@
 //! Invariants of all grants that clients have received, in simulated real time.
 
 use crate::cluster::log::old_leases::OLD_LEASES_OWNER;
+use crate::cluster::simulation::timeline::Seconds;
+use crate::cluster::simulation::world::call::describe_keys;
 use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
 use ticketing_lock_core::{Owner, SessionId};
 
 /// The keys that all clients compete for.
 pub(crate) const KEY_COUNT: u64 = 3;
+/// In the records, each epoch's terms and indices begin at a multiple of this.
+pub(crate) const EPOCH_INDEX_COUNT: u64 = 1 << 40;
 
 /// A grant and the time in which its client relied on it, in microseconds.
 #[derive(Clone, Debug)]
@@ -23,6 +28,19 @@ pub(crate) struct Held {
     /// When the client stopped relying on it. Equal to `from` if the grant arrived too late.
     /// Each confirmed renewal moves it.
     pub(crate) until: u64,
+}
+
+impl Held {
+    pub(crate) fn name(&self) -> String {
+        format!("{} token {}", describe_keys(self.keys), self.token)
+    }
+}
+
+impl fmt::Display for Held {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let [sent, from, until] = [self.sent, self.from, self.until].map(Seconds);
+        write!(f, "{} (asked for at {sent}, held from {from} until {until})", self.name())
+    }
 }
 
 /// A position in the order in which one process received requests.
@@ -60,10 +78,7 @@ impl Records {
     pub(crate) fn reported(&mut self, held: &Held) {
         let known = self.newest.partition_point(|(at, _)| *at <= held.sent);
         if let Some((_, token)) = self.newest[..known].last() {
-            assert!(
-                held.token > *token,
-                "a token below {token}, which was granted before: {held:?}"
-            );
+            assert!(held.token > *token, "a token below {token}, which was granted before: {held}");
         }
         self.newest.push((held.from, self.newest_token().max(held.token)));
     }
@@ -75,7 +90,7 @@ impl Records {
     /// Notes the leader of a term. There is only one.
     pub(crate) fn leads(&mut self, term: u64, incarnation: u64) {
         let first = *self.leaders.entry(term).or_insert(incarnation);
-        assert_eq!(first, incarnation, "two leaders of term {term}");
+        assert_eq!(first, incarnation, "two leaders of term {}", term % EPOCH_INDEX_COUNT);
     }
 
     /// Notes that a node has applied a withdrawal. Its target must never be granted after it.
@@ -92,6 +107,11 @@ impl Records {
         {
             assert!(granted <= withdrawn, "{owner:?} was withdrawn and is granted");
         }
+    }
+
+    /// Whether no node has applied this grant yet. The grants of floods don't count.
+    pub(crate) fn is_new_grant(&self, index: u64, owner: Owner) -> bool {
+        self.granted_at.get(&owner) != Some(&index) && !self.in_order.contains(&owner.session)
     }
 
     /// Notes that a node has applied a grant from an entry of this term.
@@ -159,8 +179,8 @@ fn check_holders(held: &mut [&Held]) {
     let mut last: Option<&Held> = None;
     for held in held.iter() {
         if let Some(last) = last {
-            assert!(last.token < held.token, "one token twice: {last:?} and {held:?}");
-            assert!(last.until <= held.from, "two holders: {last:?} and {held:?}");
+            assert!(last.token < held.token, "one token twice: {last} and {held}");
+            assert!(last.until <= held.from, "two holders: {last} and {held}");
         }
         // A grant that arrived too late had no holder.
         if held.until > held.from {
@@ -176,7 +196,7 @@ fn check_queue(held: &mut [&Held]) {
     for of_process in held.chunk_by(|one, two| one.arrival.incarnation == two.arrival.incarnation) {
         let mut last = of_process[0];
         for next in &of_process[1..] {
-            assert!(last.token < next.token || next.is_noted, "out of order: {last:?}, {next:?}");
+            assert!(last.token < next.token || next.is_noted, "out of order: {last}, {next}");
             last = if last.token < next.token { next } else { last };
         }
     }

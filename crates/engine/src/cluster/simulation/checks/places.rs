@@ -7,7 +7,7 @@
 
 use super::invariants::KEY_COUNT;
 use crate::cluster::simulation::world::Process;
-use crate::cluster::simulation::world::call::names;
+use crate::cluster::simulation::world::call::{describe_request, names};
 use std::collections::BTreeMap;
 use ticketing_lock_core::{Instant, LockTable, Owner, QueuePlace, SessionId};
 use ticketing_wire_codec::{Note, Step, decode_request};
@@ -146,7 +146,12 @@ impl Places {
         if let (Some(one), Some(two)) = (self.places.get(&ahead), self.places.get(&behind))
             && one.incarnation == two.incarnation
         {
-            assert!(one.earliest <= two.latest, "out of line: {one:?} is ahead of {two:?}");
+            assert!(
+                one.earliest <= two.latest,
+                "out of line: {} is ahead of {} ({one:?}, {two:?})",
+                describe_request(ahead),
+                describe_request(behind)
+            );
         }
     }
 }

@@ -4,6 +4,7 @@ use crate::cluster::health::status::NodeStatus;
 use crate::cluster::leader::hand_over::Stage;
 use crate::cluster::membership::lineage::Verdict;
 use crate::cluster::membership::waiting::WaitReason;
+use crate::cluster::simulation::timeline::tell;
 use crate::cluster::simulation::world::client::Client;
 use crate::cluster::simulation::world::{Process, Simulation};
 use crate::peer::version::Version;
@@ -27,6 +28,7 @@ impl Simulation {
     pub(crate) fn heal_and_check(&mut self) {
         self.settle_with(|_| Ok(()));
         self.stable_since = self.world.now;
+        tell!(self, Run, "all nodes are healthy, so replies must be punctual from now on");
         let before = self.granted_count();
         self.run(STABLE_MICROSECONDS);
         self.wait_for(END_MICROSECONDS_MAX, |simulation| {
@@ -54,6 +56,7 @@ impl Simulation {
 
     /// Lets the clients finish what they have started, and waits until no lock is left.
     pub(crate) fn finish_clients(&mut self) {
+        tell!(self, Run, "the clients stop asking for locks, and none may be left behind");
         self.is_closing = true;
         self.wait_for(END_MICROSECONDS_MAX, |simulation| simulation.emptiness());
     }
@@ -81,6 +84,7 @@ impl Simulation {
             if self.has_lost_early
                 && self.running(slot).and_then(waiting) == Some(WaitReason::MaybeBootstrapped)
             {
+                tell!(self, Operator, "restarts slot {slot}, whose bootstrap is in doubt");
                 self.crash(slot);
             }
         }

@@ -3,6 +3,7 @@
 
 use super::severed::NOTICE_MICROSECONDS_MAX;
 use crate::cluster::node::view::View;
+use crate::cluster::simulation::timeline::tell;
 use crate::cluster::simulation::world::Simulation;
 use crate::cluster::simulation::world::event::Event;
 use crate::peer::message::PeerMessage;
@@ -27,6 +28,16 @@ pub(crate) enum Stage {
 }
 
 impl Stage {
+    fn describe(self) -> String {
+        match self {
+            Self::Elected => "newly elected".into(),
+            Self::Admitting(slot) => format!("admitting slot {slot}"),
+            Self::Learning { has_state: false } => "waiting for its first snapshot".into(),
+            Self::Learning { has_state: true } => "waiting to become a voter".into(),
+            Self::Replacing => "replacing its predecessor".into(),
+        }
+    }
+
     fn of(locks: &View<'_>) -> Option<Self> {
         let log = locks.log?;
         let members = log.membership();
@@ -58,6 +69,9 @@ impl Simulation {
         let stage = Stage::of(&process.view());
         let is_new = std::mem::replace(&mut process.stage, stage) != stage;
         if is_new && stage == Some(Stage::Elected) {
+            if !process.late_requests.is_empty() {
+                tell!(self, Healed, "the delayed requests reach slot {slot}");
+            }
             process.late_requests.drain(..).for_each(|request| self.world.after(1, request));
         }
         if let Some(stage) = stage.filter(|_| is_new && self.takes_ambush()) {
@@ -74,6 +88,7 @@ impl Simulation {
 
     pub(crate) fn ambush(&mut self, slot: u8, stage: Stage) {
         let Some(leader) = self.leader() else { return };
+        tell!(self, Fault, "an ambush finds slot {slot} {}", stage.describe());
         let others = (0..self.slots.len() as u8).filter(|other| *other != slot);
         match (stage, self.world.random.below(3)) {
             (Stage::Elected, 0) => self.crash_if_survivable(slot),
@@ -101,6 +116,7 @@ impl Simulation {
             return Some(request);
         }
         self.slots[usize::from(slot)].as_mut()?.late_requests.push(request);
+        tell!(self, Fault, "a request of client {client} is delayed until slot {slot} leads");
         self.sever(slot, client, NOTICE_MICROSECONDS_MAX);
         None
     }
@@ -117,9 +133,11 @@ impl Simulation {
         let Some(process) = &mut self.slots[usize::from(to)] else { return };
         let target = process.incarnation;
         if let Some(late) = process.late_admission.take() {
+            tell!(self, Healed, "the delayed admission from slot {} reaches slot {to}", late.from);
             self.deliver(late.from, late.incarnation, (to, target), late.message);
         } else if holds_back && process.view().log.is_none() {
             process.late_admission = Some(LateAdmission { from, incarnation, message });
+            tell!(self, Fault, "the admission from slot {from} to slot {to} is delayed");
             self.transfer_leadership(from);
             return self.cut(from, to);
         }

@@ -1,5 +1,6 @@
 //! Losses that end an identity. No lock may be granted after them.
 
+use crate::cluster::simulation::timeline::tell;
 use crate::cluster::simulation::world::Simulation;
 
 /// Time for a bootstrap of distant nodes.
@@ -8,6 +9,7 @@ const WATCH_MICROSECONDS: u64 = 10_000_000;
 impl Simulation {
     /// After the bootstrap window, at least a majority crashes and loses its directories.
     pub(crate) fn end_identity(&mut self) {
+        tell!(self, Run, "a majority will lose its state, after which no node may lead");
         let count = self.slots.len() as u64;
         let lost_count = count - self.world.random.below(count / 2 + 1);
         let crashed_count = lost_count + self.world.random.below(count - lost_count + 1);

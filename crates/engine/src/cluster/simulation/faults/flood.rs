@@ -2,6 +2,7 @@
 //! several entries, more log than is kept, and a table whose snapshot takes several steps.
 
 use super::severed::NOTICE_MICROSECONDS_MAX;
+use crate::cluster::simulation::timeline::tell;
 use crate::cluster::simulation::world::Simulation;
 use crate::cluster::simulation::world::event::Event;
 use crate::limits::SNAPSHOT_SLICE_NODE_COUNT;
@@ -19,6 +20,12 @@ impl Simulation {
     pub(crate) fn flood(&mut self, slot: u8) {
         // One session asks for more than small nodes can hold.
         let count = if self.conditions.key_counts_max.is_some() { 1 } else { SESSION_COUNT };
+        tell!(
+            self,
+            Fault,
+            "slot {slot} is flooded with acquires of {} other keys, lease {LEASE_SECONDS} s",
+            count * REQUESTS_PER_SESSION * SET_KEY_COUNT_MAX
+        );
         for _ in 0..count {
             let session = self.connect_to(slot);
             let process = self.slots[usize::from(slot)].as_mut().expect("lives");

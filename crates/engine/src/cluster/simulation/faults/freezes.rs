@@ -21,9 +21,16 @@ impl Simulation {
         for _ in 0..ROUND_COUNT {
             self.run(QUEUEING_MICROSECONDS);
             let (now, random) = (self.world.now, &mut self.world.random);
-            for client in self.clients.iter_mut().filter(|client| client.thaws_at < now) {
-                if !random.one_in(4) {
+            for (number, client) in self.clients.iter_mut().enumerate() {
+                if client.thaws_at < now && !random.one_in(4) {
                     client.thaws_at = now + FROZEN_MICROSECONDS_MAX / (1 + random.below(3));
+                    if let Some(timeline) = &self.timeline {
+                        timeline.add_fault(
+                            now,
+                            client.thaws_at,
+                            &format!("client {number} is frozen"),
+                        );
+                    }
                 }
             }
             self.run(CALM_MICROSECONDS);

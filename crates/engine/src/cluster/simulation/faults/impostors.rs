@@ -1,6 +1,7 @@
 //! Messages that a member must not act on, at any moment of a run. The damage would show only after
 //! several further faults, so the refusal itself is checked.
 
+use crate::cluster::simulation::timeline::tell;
 use crate::cluster::simulation::world::Simulation;
 use crate::peer::hello::PeerProcess;
 use crate::peer::message::PeerMessage;
@@ -29,6 +30,7 @@ impl Simulation {
     }
 
     fn claim_leadership(&mut self, slot: u8, group: u64, from: NodeId, sender: &str) {
+        tell!(self, Fault, "{sender} tells slot {slot} that it leads as {from}");
         let own = self.running(slot).expect("runs").incarnation;
         self.with(slot, own, |process, now| {
             let log = process.view().log.expect("is a member");
@@ -44,6 +46,7 @@ impl Simulation {
 
     /// A voter is offered a new id. It would forget its votes and its log.
     fn admit_again(&mut self, slot: u8, other: u8) {
+        tell!(self, Fault, "slot {slot}, if a voter, gets a stray admission from slot {other}");
         let own = self.running(slot).expect("runs").incarnation;
         self.with(slot, own, |process, now| {
             let locks = process.view();
@@ -73,6 +76,7 @@ impl Simulation {
         if !is_heard || locks.bootstrap.linked_to(slot) != Some(old.incarnation) {
             return;
         }
+        tell!(self, Fault, "a second process asks slot {leader} to admit it as slot {slot}");
         self.with(leader, process.incarnation, |process, now| {
             let new = PeerProcess { incarnation: IMPOSTOR, version: Version::NEWEST };
             process.engine.set_link(slot, Some(new));

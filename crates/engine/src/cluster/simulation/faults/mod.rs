@@ -10,6 +10,7 @@ pub(super) mod restarts;
 pub(super) mod severed;
 
 use crate::cluster::disk::Side;
+use crate::cluster::simulation::timeline::{Seconds, tell};
 use crate::cluster::simulation::world::event::Event;
 use crate::cluster::simulation::world::{Process, Simulation};
 use crate::peer::message::{EpochStart, FreshStatus, PeerMessage, PeerStatus};
@@ -26,6 +27,7 @@ pub(crate) const MISCONFIGURED: u64 = u64::MAX;
 impl Simulation {
     /// Runs with random faults. The first one comes after `first` microseconds.
     pub(crate) fn run_with_faults(&mut self, first: u64, duration: u64) {
+        tell!(self, Run, "random faults begin");
         self.is_faulting = true;
         self.world.after(first, Event::Fault);
         self.run(duration);
@@ -39,7 +41,10 @@ impl Simulation {
     /// All faults but the firewall end by themselves.
     fn end_faults(&mut self) {
         self.is_faulting = false;
-        self.conditions.walled_slot = None;
+        tell!(self, Run, "there will be no new random faults");
+        if let Some(slot) = self.conditions.walled_slot.take() {
+            tell!(self, Healed, "clients can reach slot {slot} again");
+        }
     }
 
     pub(crate) fn fault(&mut self) {
@@ -86,6 +91,7 @@ impl Simulation {
                 }
             }
             5 => {
+                tell!(self, Fault, "slot {slot} and slot {other} are briefly disconnected");
                 self.break_link(slot, other);
                 self.world.after(100_000, Event::Connect { slot });
             }
@@ -147,6 +153,7 @@ impl Simulation {
         let side = Side::BOTH[self.world.random.below(2) as usize];
         let files = self.disk(slot).files.clone();
         if files.has_member() {
+            tell!(self, Fault, "a log file of slot {slot} is truncated, as by an incomplete copy");
             files.directory().cut_log(side, |size| self.world.random.below(size));
         }
         self.start(slot);
@@ -168,11 +175,14 @@ impl Simulation {
     pub(crate) fn transfer_leadership(&mut self, leader: u8) -> Option<u8> {
         let process = self.slots[usize::from(leader)].as_mut()?;
         let now = process.local(self.world.now);
-        Some(process.view_mut().member?.hand_over(now)?.slot())
+        let successor = process.view_mut().member?.hand_over(now)?.slot();
+        tell!(self, Fault, "slot {leader} is made to pass its leadership to slot {successor}");
+        Some(successor)
     }
 
     /// Drops everything in one direction for a while, then breaks the connection.
     pub(crate) fn cut(&mut self, from: u8, to: u8) {
+        tell!(self, Fault, "the link from slot {from} to slot {to} silently drops everything");
         self.world.set_link(from, to, LinkState::Silent);
         let time = 100_000 + self.world.random.below(3_000_000);
         self.world.after(time, Event::Heal { from, to });
@@ -180,6 +190,7 @@ impl Simulation {
 
     /// A process that was started with the wrong slot connects, sends messages and disconnects.
     fn misconfigured_process_speaks(&mut self, node: u8, slot: u8) {
+        tell!(self, Fault, "a misconfigured new process tells slot {node} that it is slot {slot}");
         let own = self.slots[usize::from(node)].as_ref().expect("lives").incarnation;
         let mut incarnations = vec![MISCONFIGURED; self.slots.len()];
         incarnations[usize::from(node)] = own;
@@ -221,6 +232,7 @@ impl Simulation {
 
     /// Starts a planned stop of the slot's process and returns its incarnation.
     pub(crate) fn begin_hand_over(&mut self, slot: u8) -> u64 {
+        tell!(self, Operator, "asks slot {slot} to stop gracefully");
         let incarnation = self.slots[usize::from(slot)].as_ref().expect("lives").incarnation;
         self.with(slot, incarnation, |process, now| process.engine.begin_hand_over(now));
         incarnation
@@ -233,7 +245,8 @@ impl Simulation {
         if is_handed_over && self.is_durable(slot) {
             self.stop_for_a_while(slot);
         } else if is_handed_over && self.may_crash(slot) {
-            self.crash(slot);
+            self.end_as(slot, "stops");
+            self.start(slot);
         } else {
             self.world.after(STOP_POLL_MICROSECONDS, Event::Stop { slot, incarnation });
         }
@@ -248,6 +261,7 @@ impl Simulation {
         let until = self.world.now + time;
         if let Some(process) = &mut self.slots[usize::from(slot)] {
             process.paused_until = until;
+            tell!(self, Fault, "slot {slot} is paused until {}", Seconds(until));
             let incarnation = process.incarnation;
             self.world.at(until, Event::Resume { slot, incarnation });
         }
@@ -309,8 +323,17 @@ impl Simulation {
 
     /// Kills the slot's process. Returns whether there was one.
     pub(crate) fn end(&mut self, slot: u8) -> bool {
+        self.end_as(slot, "is killed")
+    }
+
+    /// Ends the slot's process. The timeline says `how`, unless the process had to exit anyway.
+    pub(crate) fn end_as(&mut self, slot: u8, how: &str) -> bool {
+        self.tell_events(slot);
         let is_corrupted = self.is_corrupted(slot);
         let Some(mut dead) = self.slots[usize::from(slot)].take() else { return false };
+        let how = if dead.engine.exit().is_some() { "exits" } else { how };
+        tell!(self, Process, "slot {slot} (incarnation {}) {how}", dead.incarnation);
+
         self.interrupt_job(slot, &mut dead);
         // Its directory may or may not have the wrong value.
         if is_corrupted && dead.engine.exit().is_none() && self.has_log(slot) {

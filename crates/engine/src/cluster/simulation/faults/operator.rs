@@ -5,6 +5,7 @@
 //! one does not come back, as long as any node remembers the last order.
 
 use crate::cluster::health::drain_request::DrainOutcome;
+use crate::cluster::simulation::timeline::tell;
 use crate::cluster::simulation::world::Simulation;
 use crate::cluster::simulation::world::event::Event;
 use crate::peer::message::DrainOrder;
@@ -37,6 +38,7 @@ struct Operator {
 impl Simulation {
     /// Runs with random faults and commands, and then until no node drains.
     pub(crate) fn run_with_operator(&mut self, first: u64, duration: u64) {
+        tell!(self, Run, "random faults begin, and an operator sends random commands");
         let mut operator = Operator::default();
         self.is_faulting = true;
         self.world.after(first, Event::Fault);
@@ -83,6 +85,7 @@ impl Operator {
             && let Some(slot) = leader
             && let Some(incarnation) = simulation.running(slot).map(|it| it.incarnation)
         {
+            tell!(simulation, Operator, "asks slot {slot} to step down");
             simulation.with(slot, incarnation, |process, now| {
                 process.engine.step_down(now);
             });
@@ -95,6 +98,8 @@ impl Operator {
         let steps_to_cut = random.one_in(4).then(|| random.below(8));
         let member = simulation.running(slot).filter(|it| it.engine.member().is_some());
         let Some(incarnation) = member.map(|process| process.incarnation) else { return };
+        let verb = if is_on { "start" } else { "cancel" };
+        tell!(simulation, Operator, "asks slot {slot} to {verb} a drain");
         simulation.with(slot, incarnation, |process, now| {
             process.engine.request_drain(is_on, Duration::from_micros(patience), now);
         });
@@ -125,18 +130,22 @@ impl Operator {
     fn follow(&mut self, simulation: &mut Simulation, command: Command) {
         let (now, is_on) = (simulation.world.now, command.is_on);
         let process = simulation.process(command.slot, command.incarnation);
-        match process.map(|it| (it.engine.drain_outcome(is_on, it.local(now)), it.view())) {
+        let found = process.map(|it| (it.engine.drain_outcome(is_on, it.local(now)), it.view()));
+        let outcome = match found {
             Some((None, _)) => return,
             Some((Some(DrainOutcome::Confirmed), node)) => {
                 self.confirmed = Some((node.group, DrainOrder { is_on, ..node.drain_order }));
                 self.witnesses = vec![command.incarnation];
+                "is confirmed"
             }
             Some((Some(DrainOutcome::Overtaken), _)) => panic!("an earlier order has won"),
-            Some((Some(DrainOutcome::Unreached), _)) => {}
+            Some((Some(DrainOutcome::Unreached), _)) => "has failed without any effect",
             Some((Some(DrainOutcome::Unconfirmed), _)) | None => {
                 self.confirmed = self.confirmed.filter(|(_, order)| order.is_on == is_on);
+                "is unconfirmed, but may still take effect"
             }
-        }
+        };
+        tell!(simulation, Operator, "the drain command at slot {} {outcome}", command.slot);
         self.command = None;
     }
 }

@@ -1,5 +1,6 @@
 //! Crash loops, and links that open in one direction first.
 
+use crate::cluster::simulation::timeline::tell;
 use crate::cluster::simulation::world::Simulation;
 use crate::cluster::simulation::world::event::Event;
 
@@ -15,6 +16,7 @@ impl Simulation {
     pub(super) fn restart_fault(&mut self) {
         let count = self.slots.len() as u64;
         let looping = self.world.random.below(count) as u8;
+        tell!(self, Fault, "slot {looping} enters a crash loop");
         self.continue_crash_loop(looping, CRASH_LOOP_RESTART_COUNT);
 
         let late = self.world.random.below(count) as u8;
@@ -23,13 +25,16 @@ impl Simulation {
         if self.may_end(late) && !self.world.random.one_in(3) {
             self.crash(late);
         } else {
-            self.break_link(late, (late + 1) % count as u8);
+            let other = (late + 1) % count as u8;
+            tell!(self, Fault, "slot {late} and slot {other} are disconnected");
+            self.break_link(late, other);
             self.world.after(1, Event::Connect { slot: late });
         }
     }
 
     pub(crate) fn continue_crash_loop(&mut self, slot: u8, count_left: u8) {
         if count_left == 0 || !self.may_end(slot) {
+            tell!(self, Healed, "the crash loop of slot {slot} ends");
             return;
         }
 
@@ -40,6 +45,10 @@ impl Simulation {
 
     /// Keeps peers from opening links to this slot for a while, as an outdated DNS entry would.
     pub(crate) fn refuse_dials(&mut self, slot: u8, microseconds: u64) {
-        self.conditions.reachable_from[usize::from(slot)] = self.world.now + microseconds;
+        let until = self.world.now + microseconds;
+        if let Some(timeline) = &self.timeline {
+            timeline.add_fault(self.world.now, until, &format!("peers cannot dial slot {slot}"));
+        }
+        self.conditions.reachable_from[usize::from(slot)] = until;
     }
 }

@@ -1,5 +1,7 @@
 //! Nodes with a wrong value in their memory.
 
+use crate::cluster::node::Exit;
+use crate::cluster::simulation::timeline::tell;
 use crate::cluster::simulation::world::Simulation;
 use ticketing_lock_core::{Command, Owner, SessionId};
 
@@ -12,6 +14,7 @@ impl Simulation {
     /// Changes the history of a node's state without an entry. The locks stay the same, so that the
     /// clients' locks can still be checked.
     pub(crate) fn corrupt(&mut self, slot: u8, value: u64) {
+        tell!(self, Fault, "the lock table in the memory of slot {slot} is corrupted");
         let process = self.slots[usize::from(slot)].as_mut().expect("lives");
         self.corrupted.push(process.engine.member().expect("is a member"));
         let owner = Owner { session: SessionId::new(0, 0), request_id: value };
@@ -49,6 +52,7 @@ fn only_the_node_with_a_wrong_value_stops() {
         let wrong = (leader + distance) % slot_count;
         simulation.corrupt(wrong, 1);
         assert_eq!(simulation.replaced(DETECTION_MICROSECONDS), [wrong], "seed {seed}");
+        assert!(matches!(simulation.exits[..], [(_, Exit::Diverged(_))]), "{:?}", simulation.exits);
         let before = simulation.granted_count();
         simulation.run(DETECTION_MICROSECONDS);
         assert!(simulation.granted_count() > before, "seed {seed}: no grants");

@@ -2,6 +2,8 @@
 
 use crate::cluster::disk::permit;
 use crate::cluster::membership::waiting::WaitReason;
+use crate::cluster::node::Exit;
+use crate::cluster::simulation::timeline::tell;
 use crate::cluster::simulation::world::Simulation;
 use crate::cluster::simulation::world::directories::START_MICROSECONDS;
 use crate::peer::version::Version;
@@ -18,6 +20,7 @@ impl Simulation {
     pub(crate) fn permit(&mut self, slots: Range<u8>, age_milliseconds: u64) {
         slots.clone().for_each(|slot| self.stop_at_once(slot));
         for slot in slots {
+            tell!(self, Operator, "runs `cluster begin-again` on slot {slot}");
             let unix_milliseconds = self.unix_milliseconds() - age_milliseconds;
             permit(&mut self.disk(slot).files, slot, unix_milliseconds).expect("its own");
             self.start(slot);
@@ -27,6 +30,7 @@ impl Simulation {
     /// Checks that the cluster grants again, after the longest lease. The records fail the test if
     /// a token falls or a key has two holders.
     pub(crate) fn begins_again(&mut self) {
+        tell!(self, Run, "the new epoch must wait for the longest lease, and then grant locks");
         self.stable_since = u64::MAX;
         self.run(START_MICROSECONDS / 4);
         let (began, before) = (self.world.now, self.granted_count());
@@ -173,6 +177,8 @@ fn lost_directories_that_return_do_not_evict_the_new_epoch() {
     simulation.run(2 * START_MICROSECONDS);
     assert!(simulation.has_log(2) && !simulation.has_log(0) && !simulation.has_log(1));
     assert_eq!((simulation.leader(), simulation.generation(2)), (None, Some(1)));
+    simulation.exits.sort_by_key(|(slot, _)| *slot);
+    assert_eq!(simulation.exits, [(0, Exit::Superseded(2)), (1, Exit::Superseded(2))]);
 }
 
 #[test]
@@ -207,6 +213,7 @@ fn during_an_upgrade_a_member_gives_way_to_a_majority_that_waits_for_it() {
     simulation.run(START_MICROSECONDS);
     simulation.serves_within(START_MICROSECONDS);
     assert!(simulation.running(0).expect("runs").view().replica.has_old_leases());
+    assert_eq!(simulation.exits, [(0, Exit::Over)]);
 }
 
 #[test]

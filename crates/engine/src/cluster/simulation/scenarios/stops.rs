@@ -1,6 +1,7 @@
 //! Nodes that resume from their state directories, and directories that must not be resumed.
 
 use crate::cluster::disk::simulated::Directory;
+use crate::cluster::node::Exit;
 use crate::cluster::node::view::enqueue;
 use crate::cluster::simulation::checks::promises::Promises;
 use crate::cluster::simulation::world::Simulation;
@@ -25,7 +26,7 @@ impl Simulation {
 
     pub(crate) fn stop_at_once(&mut self, slot: u8) {
         self.close_directory(slot);
-        self.end(slot);
+        self.end_as(slot, "stops");
     }
 
     pub(crate) fn generation(&self, slot: u8) -> Option<u32> {
@@ -115,6 +116,7 @@ fn a_copy_from_before_a_restart_is_refused_and_joins_as_a_new_member() {
         assert_eq!(simulation.generation(slot), Some(2), "seed {seed}");
         simulation.is_closing = false;
         simulation.heal_and_check();
+        assert_eq!(simulation.exits, [(slot, Exit::Outdated)]);
     }
 }
 
@@ -132,6 +134,7 @@ fn a_copy_that_lacks_acknowledged_entries_joins_as_a_new_member() {
     assert_eq!(simulation.generation(slot), Some(2));
     simulation.is_closing = false;
     simulation.heal_and_check();
+    assert_eq!(simulation.exits, [(slot, Exit::MissingEntries)]);
 }
 
 /// Each node runs once without its directory. Two old directories are then a majority of the first
@@ -151,6 +154,8 @@ fn the_directories_of_replaced_members_join_as_new_ones() {
         assert_eq!(simulation.generation(slot), Some(3));
     }
     simulation.heal_and_check();
+    simulation.exits.sort_by_key(|(slot, _)| *slot);
+    assert_eq!(simulation.exits, [(0, Exit::Outdated), (1, Exit::Outdated)]);
 }
 
 #[test]

@@ -59,6 +59,14 @@ pub(crate) fn names(keys: u8) -> Vec<Vec<u8>> {
     (0..KEY_COUNT).filter(is_in).map(|key| format!("key-{key}").into_bytes()).collect()
 }
 
+pub(crate) fn describe_keys(keys: u8) -> String {
+    String::from_utf8(names(keys).join(&b'+')).expect("ASCII")
+}
+
+pub(crate) fn describe_request(request: Owner) -> String {
+    format!("session {} request {}", request.session.get(), request.request_id)
+}
+
 pub(crate) fn withdrawal_frame(id: u64, request: Owner) -> Vec<u8> {
     let mut buffer = [0; REQUEST_SIZE_BYTES_MAX];
     let token = Token::new(request.request_id).expect("from 1");

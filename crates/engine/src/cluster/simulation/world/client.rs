@@ -1,5 +1,6 @@
 //! A simulated client with a connection to every slot and one lock at a time. Checks all replies.
 
+mod outcomes;
 mod renewals;
 
 use super::call::{Call, names, note, withdrawal_frame};
@@ -96,6 +97,8 @@ pub(crate) enum ClientAction {
 
 pub(crate) struct Client {
     activity: Activity,
+    /// `None` unless the run has a timeline.
+    outcomes: Option<outcomes::Outcomes>,
     /// The last call, unless it was granted, timed out, refused for good or cancelled.
     call: Option<Call>,
     /// `None` if the client makes no long holds.
@@ -135,6 +138,7 @@ impl Client {
     pub(crate) fn new(slot_count: u8, withdraws: bool) -> Self {
         Self {
             activity: Activity::Idle,
+            outcomes: None,
             call: None,
             plan: None,
             leader: None,
@@ -180,6 +184,7 @@ impl Client {
         match self.activity.clone() {
             Activity::Idle => self.acquire(now, now >= stable_since, random),
             Activity::Holding { held } if now >= held.until => {
+                self.tell(now, || format!("leaves {} to expire", held.name()));
                 self.ended.push(held);
                 self.activity = Activity::Idle;
                 ClientAction::Wait
@@ -351,6 +356,7 @@ impl Client {
 
     /// Notes the end of a connection. Its open request may have taken effect.
     pub(crate) fn disconnected(&mut self, slot: u8, now: u64) {
+        self.tell_disconnection(now, slot);
         let session = self.sessions[usize::from(slot)].take();
         self.buffers[usize::from(slot)].clear();
         self.next_id[usize::from(slot)] = 1;
@@ -439,6 +445,7 @@ impl Client {
             }
             return;
         };
+        self.tell_reply(now, slot, request_id.get(), reply);
         let before = self.answered.insert((slot, request_id.get()), reply);
         assert_eq!(before, None, "answered twice: {before:?}, then {reply:?}");
         if self.renewal_answered(slot, reply, now) {

@@ -5,6 +5,7 @@ use super::single::StateFile;
 use super::{Process, Simulation};
 use crate::cluster::disk::simulated::{Directory, Faults, SimulatedFiles};
 use crate::cluster::disk::{Job, Sizes, Store};
+use crate::cluster::simulation::timeline::tell;
 
 /// Time until all nodes know a leader.
 pub(crate) const START_MICROSECONDS: u64 = 4_000_000;
@@ -107,6 +108,7 @@ impl Simulation {
 
     /// Gives the slot an empty directory, and returns the one that it had.
     pub(crate) fn lose_directory(&mut self, slot: u8) -> SimulatedFiles {
+        tell!(self, Fault, "slot {slot} loses its state directory");
         let is_early = self.logs().next().is_none();
         self.has_lost_early |= is_early;
         self.disk(slot).files.put(Directory::default())
@@ -178,6 +180,12 @@ impl Simulation {
         let Some(disk) = &self.disks[usize::from(slot)] else { return };
         let random = &mut self.world.random;
         let share = random.below(5);
+        tell!(
+            self,
+            Fault,
+            "slot {slot} loses power, and {} % of its unsynced writes",
+            100 - 25 * share
+        );
         disk.files.cut_power(|| random.below(4) < share);
     }
 
@@ -188,9 +196,25 @@ impl Simulation {
         }
         let time = self.world.random.below(FAULT_MICROSECONDS_MAX);
         match self.world.random.below(4) {
-            0 => self.disk(slot).hangs_until = self.world.now + time,
-            1 => self.disk(slot).files.faults().do_syncs_fail = true,
-            2 => self.disk(slot).files.faults().is_full = true,
+            0 => {
+                let until = self.world.now + time;
+                if let Some(timeline) = &self.timeline {
+                    timeline.add_fault(
+                        self.world.now,
+                        until,
+                        &format!("the disk of slot {slot} hangs"),
+                    );
+                }
+                self.disk(slot).hangs_until = until;
+            }
+            1 => {
+                tell!(self, Fault, "the disk of slot {slot} fails to sync");
+                self.disk(slot).files.faults().do_syncs_fail = true;
+            }
+            2 => {
+                tell!(self, Fault, "the disk of slot {slot} is full");
+                self.disk(slot).files.faults().is_full = true;
+            }
             _ if self.may_crash(slot) => drop(self.lose_directory(slot)),
             _ => {}
         }
@@ -200,7 +224,10 @@ impl Simulation {
 
     pub(crate) fn mend_disk(&mut self, slot: u8) {
         if let Some(disk) = &self.disks[usize::from(slot)] {
-            *disk.files.faults() = Faults::default();
+            let Faults { do_syncs_fail, is_full, .. } = std::mem::take(&mut *disk.files.faults());
+            if do_syncs_fail || is_full {
+                tell!(self, Healed, "the disk of slot {slot} works again");
+            }
         }
     }
 }

@@ -6,6 +6,7 @@ use super::{CLIENT_PAUSE, Simulation};
 use crate::cluster::simulation::checks::invariants::Arrival;
 use crate::cluster::simulation::checks::places::Moment;
 use crate::cluster::simulation::faults::severed::NOTICE_MICROSECONDS_MAX;
+use crate::cluster::simulation::timeline::{Seconds, tell};
 use crate::requests::{Backlog, EndReason, Outgoing, Turn};
 use ticketing_lock_core::{Owner, SessionId};
 use ticketing_wire_codec::{Reply, ReplyRules, Step, decode_reply};
@@ -52,6 +53,12 @@ impl Simulation {
         if self.is_faulting && self.clients[client].withdraws && self.world.random.one_in(20) {
             // The client gives the connection up, and the network delivers the request much later.
             delay = self.world.random.below(NOTICE_MICROSECONDS_MAX);
+            tell!(
+                self,
+                Client,
+                "client {client} sends a request that won't reach slot {slot} until {}",
+                Seconds(now + delay)
+            );
             self.sever(slot, client, delay);
         }
         self.world.after(delay, request);
@@ -108,6 +115,7 @@ impl Simulation {
             self.clients[client].arrived(slot, arrival);
         }
         if let Turn::End(reason) = turn {
+            tell!(self, Client, "client {client} is disconnected by slot {slot}: {reason}");
             assert!(matches!(reason, EndReason::Behind | EndReason::Withdrawn), "{reason}");
             let mut outgoing = Outgoing::default();
             outgoing.push(&out);
@@ -155,6 +163,7 @@ impl Simulation {
 
     /// Puts a firewall between the clients and this slot alone. Its node notices that only later.
     pub(crate) fn wall_off(&mut self, slot: u8) {
+        tell!(self, Fault, "a firewall keeps clients from slot {slot}, and from no other slot");
         self.conditions.walled_slot = Some(slot);
         for client in 0..self.clients.len() {
             self.sever(slot, client, NOTICE_MICROSECONDS_MAX);
@@ -163,6 +172,7 @@ impl Simulation {
 
     /// Closes all connections of a client.
     fn hang_up(&mut self, client: usize) {
+        tell!(self, Client, "client {client} closes its connections");
         let may_leave_locks = self.is_faulting || self.clients[client].withdraws;
         for slot in 0..self.slots.len() as u8 {
             let Some(process) = &self.slots[usize::from(slot)] else { continue };

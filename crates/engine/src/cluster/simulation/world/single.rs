@@ -7,6 +7,7 @@ use crate::cluster::disk::{
     write_new_log,
 };
 use crate::cluster::membership::slot_history::clock_floor;
+use crate::cluster::simulation::timeline::tell;
 use crate::limits::LOST_LOG_TOKEN_COUNT;
 use crate::requests::{Clients, FinalState};
 use std::convert::Infallible;
@@ -103,6 +104,7 @@ impl Simulation {
             // The thread of the disk has ended.
             process.writer = None;
             self.disk(0).state = StateFile::of(stopped);
+            tell!(self, Process, "slot 0 moves its locks from the log to the state file");
         }
     }
 }

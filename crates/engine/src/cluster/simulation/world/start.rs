@@ -9,6 +9,7 @@ use crate::cluster::disk::{FileId, Finding, OpenError, OpenSettings, StartupStat
 use crate::cluster::membership::slot_history::BootstrapSettings;
 use crate::cluster::node::view::{view, view_mut};
 use crate::cluster::node::{Node, NodeSettings};
+use crate::cluster::simulation::timeline::tell;
 use crate::peer::version::Version;
 use crate::requests::Engine;
 use std::collections::BTreeMap;
@@ -54,8 +55,10 @@ impl Simulation {
         let (version, now) = (self.next_version(slot, has_marker), Instant::from_nanos(0));
         let (mut locks, writer) = if bootstrap.has_directory {
             let Some((store, startup)) = self.open_directory(&settings, version) else {
+                tell!(self, Process, "slot {slot} cannot open its state directory, and will retry");
                 return self.world.after(RETRY_MICROSECONDS, Event::Start { slot });
             };
+            self.tell_finding(slot, startup.finding);
             (Node::restart(settings, startup, now), Some(Writer { store, job: None }))
         } else {
             (Node::new(settings, now), None)
@@ -71,6 +74,10 @@ impl Simulation {
         let is_off = self.conditions.mixes_settings && self.world.random.one_in(2);
         engine.allow_long_holds(version.has_long_holds() && !is_off);
         self.add_process(engine, writer);
+        self.tell_start(slot);
+        if is_off {
+            tell!(self, Process, "slot {slot} has long holds turned off");
+        }
     }
 
     /// `None` if the disk fails. During faults, the power may fail in the middle of it.

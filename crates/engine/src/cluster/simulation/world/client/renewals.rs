@@ -70,7 +70,7 @@ impl Client {
                 self.renewed_count += 1;
             }
             Reply::NotHeld { .. } => {
-                assert!(held.until <= now, "a lease has ended before its time: {held:?}");
+                assert!(held.until <= now, "a lease has ended before its time: {held}");
             }
             Reply::Moved { leader, .. } => self.leader = leader.map(|leader| leader.get()),
             Reply::Refused { code: ErrorCode::BadKey, .. } => {}
