@@ -10,6 +10,7 @@ use super::peer::wire::kind;
 use crate::cluster::membership::slot_history::BootstrapSettings;
 use crate::cluster::node::{Node, NodeSettings};
 use crate::peer::frames::Frames;
+use crate::peer::ids::{GroupId, Incarnation};
 use crate::peer::version::Version;
 use crate::requests::Engine;
 use bytes::{Buf, Bytes};
@@ -21,9 +22,10 @@ use ticketing_raft_log::{Body, Message, NodeId, SnapshotOutcome};
 const SLOT: u8 = 2;
 const SLOT_COUNT: u8 = 3;
 /// The incarnation of every slot's process.
-const INCARNATIONS: [u64; SLOT_COUNT as usize] = [10, 11, 12];
+const INCARNATIONS: [Incarnation; SLOT_COUNT as usize] =
+    [Incarnation(10), Incarnation(11), Incarnation(12)];
 /// The Raft group id. It matches that of the sample frames in `peer/tests.rs`.
-const GROUP: u64 = 0x0102_0304_0506_0708;
+const GROUP: GroupId = GroupId(0x0102_0304_0506_0708);
 /// Possible pauses before a frame.
 const PAUSES: [Duration; 4] = [
     Duration::ZERO,
@@ -113,12 +115,12 @@ impl Fixture {
             0 => &[],
             1 => &[
                 PeerMessage::Prepare {
-                    round: GROUP,
+                    round: GROUP.0,
                     incarnations: INCARNATIONS.into(),
                     epoch_start,
                 },
                 PeerMessage::Commit {
-                    round: GROUP,
+                    round: GROUP.0,
                     incarnations: INCARNATIONS.into(),
                     epoch_start,
                 },
@@ -216,7 +218,7 @@ fn check_encoding(message: &PeerMessage) {
 }
 
 /// Checks that a snapshot can be assembled from its frames.
-fn check_snapshot(group: u64, message: Message) {
+fn check_snapshot(group: GroupId, message: Message) {
     let Body::Snapshot { meta, data } = &message.body else { panic!("a snapshot") };
     let mut head = Vec::new();
     let size = data.len() as u64;

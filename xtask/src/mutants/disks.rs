@@ -279,7 +279,7 @@ pub(super) const OF_DISKS: &[Mutant] = &[
         name: "promised-round-not-bootstrapped",
         package: ENGINE,
         file: "cluster/membership/bootstrap.rs",
-        right: "&& «round == group»",
+        right: "&& «GroupId(round) == group»",
         wrong: "false",
     },
     Mutant {

@@ -2,6 +2,7 @@
 
 use super::convert::{read, snapshot_message};
 use super::fault::PeerFault;
+use super::ids::GroupId;
 use super::limits::SNAPSHOT_SIZE_BYTES_MAX;
 use super::message::PeerMessage;
 use super::wire::{SnapshotHead, kind};
@@ -11,7 +12,7 @@ use ticketing_raft_log::{Body, Message, NodeId};
 /// A snapshot that is being received.
 #[derive(Debug)]
 pub struct Assembly {
-    group: u64,
+    group: GroupId,
     /// The Raft snapshot message, whose data stays empty until [`Self::finish`].
     message: Message,
     /// Grows as chunks arrive instead of being preallocated, because the announced size is
@@ -31,11 +32,11 @@ impl Assembly {
             return Err(PeerFault::Size);
         }
         let message = snapshot_message(&head)?;
-        Ok(Self { group: head.group, message, data: Vec::new(), size: head.size })
+        Ok(Self { group: GroupId(head.group), message, data: Vec::new(), size: head.size })
     }
 
     /// The group and the node that the snapshot is for.
-    pub fn addressee(&self) -> (u64, NodeId) {
+    pub fn addressee(&self) -> (GroupId, NodeId) {
         (self.group, self.message.to)
     }
 
@@ -94,7 +95,7 @@ mod tests {
 
     fn head(size: u64) -> SnapshotHead {
         let (message, meta) = message(b"");
-        snapshot_head(7, &message, &meta, size)
+        snapshot_head(GroupId(7), &message, &meta, size)
     }
 
     fn begin(head: &SnapshotHead) -> Result<Assembly, PeerFault> {
@@ -108,9 +109,9 @@ mod tests {
             assert!(assembly.missing() > 0);
             assembly.add(kind::SNAPSHOT_CHUNK, chunk).expect("a chunk");
         }
-        let whole = PeerMessage::Raft { group: 7, message: message(b"abcde").0 };
+        let whole = PeerMessage::Raft { group: GroupId(7), message: message(b"abcde").0 };
         assert_eq!(assembly.finish(), whole);
-        let empty = PeerMessage::Raft { group: 7, message: message(b"").0 };
+        let empty = PeerMessage::Raft { group: GroupId(7), message: message(b"").0 };
         assert_eq!(begin(&head(0)).expect("a head").finish(), empty);
     }
 

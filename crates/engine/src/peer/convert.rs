@@ -1,6 +1,7 @@
 //! Converts peer messages to frames and back. Decoding arbitrary bytes gives a message or an error.
 
 use super::fault::PeerFault;
+use super::ids::{GroupId, Incarnation};
 use super::limits::{
     ENTRIES_PER_MESSAGE_MAX, FRAME_HEAD_SIZE_BYTES, FRAME_SIZE_BYTES_MAX,
     SMALL_FRAME_SIZE_BYTES_MAX,
@@ -61,7 +62,7 @@ fn encode_head(frame_kind: u8, size: usize, out: &mut Vec<u8>) {
 pub(crate) fn encode(message: PeerMessage, out: &mut Vec<u8>) -> Bytes {
     match message {
         PeerMessage::Admitted { group, node, token_floor } => {
-            let admitted = wire::Admitted { group, node: node.get(), token_floor };
+            let admitted = wire::Admitted { group: group.0, node: node.get(), token_floor };
             encode_frame(kind::ADMITTED, &admitted, out);
         }
         PeerMessage::Commit { round, incarnations, epoch_start } => {
@@ -70,7 +71,13 @@ pub(crate) fn encode(message: PeerMessage, out: &mut Vec<u8>) -> Bytes {
         PeerMessage::Resumed { group, node, earlier } => {
             let node = node.get();
             let Lineage { named: earlier, omitted_count } = earlier;
-            let status = wire::Status { group, node, earlier, omitted_count, ..Default::default() };
+            let status = wire::Status {
+                group: group.0,
+                node,
+                earlier: earlier.iter().map(|incarnation| incarnation.0).collect(),
+                omitted_count,
+                ..Default::default()
+            };
             encode_frame(kind::STATUS, &status, out);
         }
         PeerMessage::Join => encode_frame(kind::JOIN, &wire::Empty {}, out),
@@ -104,7 +111,7 @@ pub fn decode(frame_kind: u8, payload: Bytes) -> Result<PeerMessage, PeerFault> 
     Ok(match frame_kind {
         kind::ADMITTED => {
             let wire::Admitted { group, node, token_floor } = read(payload)?;
-            PeerMessage::Admitted { group, node: node_id(node)?, token_floor }
+            PeerMessage::Admitted { group: GroupId(group), node: node_id(node)?, token_floor }
         }
         kind::COMMIT => {
             let (round, incarnations, epoch_start) = bootstrap_round(payload)?;
@@ -124,7 +131,7 @@ pub fn decode(frame_kind: u8, payload: Bytes) -> Result<PeerMessage, PeerFault> 
                 return Err(PeerFault::Payload);
             }
             let raft: wire::Raft = read(payload)?;
-            PeerMessage::Raft { group: raft.group, message: raft_from_wire(raft)? }
+            PeerMessage::Raft { group: GroupId(raft.group), message: raft_from_wire(raft)? }
         }
         kind::REMOVED => {
             PeerMessage::Removed { node: node_id(read::<wire::Removed>(payload)?.node)? }
@@ -165,7 +172,7 @@ fn status_to_wire(status: PeerStatus) -> wire::Status {
             }
         }
         PeerStatus::Member { group, node, leader_slot } => wire::Status {
-            group,
+            group: group.0,
             node: node.get(),
             leader_slot: leader_slot.map(u32::from),
             ..wire::Status::default()
@@ -229,8 +236,11 @@ fn status_from_wire(status: wire::Status) -> Result<PeerMessage, PeerFault> {
     let node = node_id(node)?;
     if !earlier.is_empty() {
         let is_within_limit = earlier.len() <= EARLIER_PROCESS_COUNT_MAX;
-        let earlier = Lineage { named: earlier, omitted_count: status.omitted_count };
-        let resumed = PeerMessage::Resumed { group, node, earlier };
+        let earlier = Lineage {
+            named: earlier.into_iter().map(Incarnation).collect(),
+            omitted_count: status.omitted_count,
+        };
+        let resumed = PeerMessage::Resumed { group: GroupId(group), node, earlier };
         return if is_within_limit { Ok(resumed) } else { Err(PeerFault::Payload) };
     }
 
@@ -240,12 +250,16 @@ fn status_from_wire(status: wire::Status) -> Result<PeerMessage, PeerFault> {
     };
     let leader_slot = leader_slot.map(slot).transpose()?;
     let Some(report) = report else {
-        return Ok(PeerMessage::Status(PeerStatus::Member { group, node, leader_slot }));
+        return Ok(PeerMessage::Status(PeerStatus::Member {
+            group: GroupId(group),
+            node,
+            leader_slot,
+        }));
     };
 
     let wire::Report { index, history, orphans, question, answer, room_bytes, load, .. } = report;
     Ok(PeerMessage::Report(MemberReport {
-        group,
+        group: GroupId(group),
         node,
         token_floor: status.token_floor,
         leader_slot,
@@ -299,12 +313,12 @@ fn orphan_from_wire(orphan: &wire::Orphan) -> Result<Orphan, PeerFault> {
 
 fn round_to_wire(
     round: u64,
-    incarnations: Vec<u64>,
+    incarnations: Vec<Incarnation>,
     epoch_start: EpochStart,
 ) -> wire::BootstrapRound {
     wire::BootstrapRound {
         round,
-        incarnations,
+        incarnations: incarnations.iter().map(|incarnation| incarnation.0).collect(),
         token_floor: epoch_start.token_floor,
         old_lease_seconds: epoch_start.old_lease_seconds.into(),
         foreign_lease_seconds: epoch_start.foreign_lease_seconds.into(),
@@ -316,7 +330,7 @@ fn lease_seconds(number: u32) -> Result<u8, PeerFault> {
     lease.ok_or(PeerFault::Payload)
 }
 
-fn bootstrap_round(payload: Bytes) -> Result<(u64, Vec<u64>, EpochStart), PeerFault> {
+fn bootstrap_round(payload: Bytes) -> Result<(u64, Vec<Incarnation>, EpochStart), PeerFault> {
     let round: wire::BootstrapRound = read(payload)?;
     let epoch_start = EpochStart {
         token_floor: round.token_floor,
@@ -326,10 +340,10 @@ fn bootstrap_round(payload: Bytes) -> Result<(u64, Vec<u64>, EpochStart), PeerFa
     if round.incarnations.len() > SLOT_COUNT_MAX {
         return Err(PeerFault::Payload);
     }
-    Ok((round.round, round.incarnations, epoch_start))
+    Ok((round.round, round.incarnations.into_iter().map(Incarnation).collect(), epoch_start))
 }
 
-fn raft_to_wire(group: u64, message: Message) -> Option<wire::Raft> {
+fn raft_to_wire(group: GroupId, message: Message) -> Option<wire::Raft> {
     let body = match message.body {
         Body::Append { previous_index, previous_term, commit, entries } => {
             let entries = entries.into_iter().map(entry_to_wire).collect();
@@ -358,7 +372,7 @@ fn raft_to_wire(group: u64, message: Message) -> Option<wire::Raft> {
 
     let from = message.from.get();
     let to = message.to.get();
-    Some(wire::Raft { group, from, to, term: message.term, body: Some(body) })
+    Some(wire::Raft { group: group.0, from, to, term: message.term, body: Some(body) })
 }
 
 fn raft_from_wire(raft: wire::Raft) -> Result<Message, PeerFault> {
@@ -456,14 +470,14 @@ fn change_from_wire(change: &wire::Change) -> Result<MembershipChange, PeerFault
 
 /// The first frame of a snapshot connection.
 pub fn snapshot_head(
-    group: u64,
+    group: GroupId,
     message: &Message,
     meta: &SnapshotMeta,
     size: u64,
 ) -> wire::SnapshotHead {
     let numbers = |list: &[NodeId]| list.iter().map(|id| id.get()).collect();
     wire::SnapshotHead {
-        group,
+        group: group.0,
         from: message.from.get(),
         to: message.to.get(),
         term: message.term,

@@ -92,6 +92,7 @@ impl Buf for Frames {
 mod tests {
     use super::*;
     use crate::peer::convert::{decode, decode_head};
+    use crate::peer::ids::GroupId;
     use crate::peer::limits::SHARED_DATA_SIZE_BYTES_MIN;
     use ticketing_raft_log::{Body, Entry, Message, NodeId, Payload};
 
@@ -103,7 +104,7 @@ mod tests {
         let entries = (3..).zip(sizes).map(entry).collect();
         let body = Body::Append { previous_index: 2, previous_term: 1, commit: 2, entries };
         let [from, to] = [0, 1].map(|slot| NodeId::new(1, slot).expect("valid"));
-        PeerMessage::Raft { group: 9, message: Message { from, to, term: 300, body } }
+        PeerMessage::Raft { group: GroupId(9), message: Message { from, to, term: 300, body } }
     }
 
     fn decode_all(mut bytes: Bytes) -> Vec<PeerMessage> {

@@ -1,5 +1,6 @@
 //! The handshake messages between nodes. See "Handshake" in the cluster protocol.
 
+use super::ids::Incarnation;
 use super::version::Version;
 use std::fmt;
 
@@ -25,8 +26,7 @@ pub struct DialerHello {
     pub purpose: Purpose,
     pub from_slot: u8,
     pub to_slot: u8,
-    /// A random id that distinguishes the successive processes of a slot.
-    pub incarnation: u64,
+    pub incarnation: Incarnation,
     pub fingerprint: [u8; 32],
     pub nonce: [u8; 32],
 }
@@ -42,8 +42,7 @@ pub struct AcceptorHello {
 /// The process that accepted a connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct PeerProcess {
-    /// A random id that distinguishes the successive processes of a slot.
-    pub incarnation: u64,
+    pub incarnation: Incarnation,
     /// The newest version of the cluster protocol that the process supports.
     pub version: Version,
 }
@@ -115,7 +114,7 @@ impl DialerHello {
         };
         bytes[11] = self.from_slot;
         bytes[12] = self.to_slot;
-        bytes[13..21].copy_from_slice(&self.incarnation.to_be_bytes());
+        bytes[13..21].copy_from_slice(&self.incarnation.0.to_be_bytes());
         bytes[21..53].copy_from_slice(&self.fingerprint);
         bytes[53..].copy_from_slice(&self.nonce);
         bytes
@@ -142,7 +141,7 @@ impl DialerHello {
             purpose,
             from_slot: bytes[11],
             to_slot: bytes[12],
-            incarnation: u64::from_be_bytes(array(bytes, 13)),
+            incarnation: Incarnation(u64::from_be_bytes(array(bytes, 13))),
             fingerprint: array(bytes, 21),
             nonce: array(bytes, 53),
         }))
@@ -156,7 +155,7 @@ impl AcceptorHello {
         bytes[8..10].copy_from_slice(&self.process.version.0.to_be_bytes());
         bytes[10] = self.verdict.byte();
         bytes[11] = self.slot;
-        bytes[12..20].copy_from_slice(&self.process.incarnation.to_be_bytes());
+        bytes[12..20].copy_from_slice(&self.process.incarnation.0.to_be_bytes());
         bytes[20..].copy_from_slice(&self.nonce);
         bytes
     }
@@ -169,7 +168,7 @@ impl AcceptorHello {
             verdict: Verdict::from_byte(bytes[10]).ok_or(HelloFault)?,
             slot: bytes[11],
             process: PeerProcess {
-                incarnation: u64::from_be_bytes(array(bytes, 12)),
+                incarnation: Incarnation(u64::from_be_bytes(array(bytes, 12))),
                 version: Version(u16::from_be_bytes(array(bytes, 8))),
             },
             nonce: array(bytes, 20),
@@ -191,12 +190,12 @@ mod tests {
             purpose: Purpose::Snapshot,
             from_slot: 2,
             to_slot: 1,
-            incarnation: u64::MAX - 1,
+            incarnation: Incarnation(u64::MAX - 1),
             fingerprint: [3; 32],
             nonce: [4; 32],
         };
         assert_eq!(DialerHello::decode(&dialer.encode()), Ok(Ok(dialer)));
-        let process = PeerProcess { incarnation: 9, version: Version(7) };
+        let process = PeerProcess { incarnation: Incarnation(9), version: Version(7) };
         let acceptor = AcceptorHello { verdict: Verdict::Slot, slot: 1, process, nonce: [5; 32] };
         assert_eq!(AcceptorHello::decode(&acceptor.encode()), Ok(acceptor));
     }
@@ -207,7 +206,7 @@ mod tests {
             purpose: Purpose::Messages,
             from_slot: 0,
             to_slot: 1,
-            incarnation: 1,
+            incarnation: Incarnation(1),
             fingerprint: [0; 32],
             nonce: [0; 32],
         };

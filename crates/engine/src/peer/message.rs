@@ -1,5 +1,6 @@
 //! Messages between nodes.
 
+use super::ids::{GroupId, Incarnation};
 use ticketing_lock_core::Owner;
 use ticketing_raft_log::{Message, NodeId};
 
@@ -8,8 +9,7 @@ use ticketing_raft_log::{Message, NodeId};
 pub enum PeerMessage {
     /// From the leader to a process that it has admitted: assigns the process its node id.
     Admitted {
-        /// The group id of the cluster.
-        group: u64,
+        group: GroupId,
         node: NodeId,
         /// The token floor that the new member records in its state directory, before it has
         /// received any locks. 0 if the leader's version doesn't send this field.
@@ -21,14 +21,13 @@ pub enum PeerMessage {
         /// The bootstrap round, which becomes the group id.
         round: u64,
         /// The incarnation of each founding process, indexed by slot.
-        incarnations: Vec<u64>,
+        incarnations: Vec<Incarnation>,
         epoch_start: EpochStart,
     },
     /// Announces that the sender has resumed an existing member after a restart. This is its first
     /// message on each link.
     Resumed {
-        /// The group id of the cluster.
-        group: u64,
+        group: GroupId,
         node: NodeId,
         /// The processes that ran this member before the sender. Never empty.
         earlier: Lineage,
@@ -39,7 +38,7 @@ pub enum PeerMessage {
     Prepare {
         round: u64,
         /// The incarnation of each proposed founder, indexed by slot.
-        incarnations: Vec<u64>,
+        incarnations: Vec<Incarnation>,
         epoch_start: EpochStart,
     },
     /// The reply to `Prepare`: the sender agrees to this bootstrap round and abandons all earlier
@@ -48,7 +47,7 @@ pub enum PeerMessage {
     /// A Raft message.
     Raft {
         /// The group id of the cluster. Messages of another group are ignored.
-        group: u64,
+        group: GroupId,
         /// If this is a snapshot, it travels over a separate connection instead of the link.
         message: Message,
     },
@@ -68,7 +67,7 @@ pub enum PeerMessage {
 pub struct Lineage {
     /// The incarnations of the most recent processes, oldest first. Nodes of protocol version 5
     /// send a single 0 instead.
-    pub(crate) named: Vec<u64>,
+    pub(crate) named: Vec<Incarnation>,
     /// How many processes came before those in `named`. Nodes of protocol version 5 send twice
     /// their number of restarts.
     pub(crate) omitted_count: u64,
@@ -102,7 +101,7 @@ pub(crate) struct Fitness {
 pub struct MemberReport {
     /// The group id of the cluster. A report from another group is used to decide which of the two
     /// groups has to give way.
-    pub(crate) group: u64,
+    pub(crate) group: GroupId,
     pub node: NodeId,
     /// The token floor with which the sender became a member. 0 before protocol version 5.
     pub(crate) token_floor: u64,
@@ -146,7 +145,7 @@ impl MemberReport {
     }
 
     /// A report that only identifies its sender.
-    pub(crate) fn empty(group: u64, node: NodeId) -> Self {
+    pub(crate) fn empty(group: GroupId, node: NodeId) -> Self {
         Self {
             group,
             node,
@@ -284,8 +283,7 @@ pub enum PeerStatus {
     Fresh(FreshStatus),
     /// A member of the cluster.
     Member {
-        /// The group id of the cluster.
-        group: u64,
+        group: GroupId,
         node: NodeId,
         /// The slot of the leader, if known.
         leader_slot: Option<u8>,

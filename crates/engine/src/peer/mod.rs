@@ -5,6 +5,7 @@ pub mod convert;
 pub mod fault;
 pub mod frames;
 pub mod hello;
+pub mod ids;
 pub mod limits;
 pub mod message;
 mod scan;

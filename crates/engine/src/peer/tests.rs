@@ -4,6 +4,7 @@ use super::assembly::Assembly;
 use super::convert::{decode, decode_head, encode, encode_frame, snapshot_head};
 use super::fault::PeerFault;
 use super::hello::{AcceptorHello, DialerHello, PeerProcess, Purpose, Verdict};
+use super::ids::{GroupId, Incarnation};
 use super::limits::{
     ENTRIES_PER_MESSAGE_MAX, FRAME_HEAD_SIZE_BYTES, FRAME_SIZE_BYTES_MAX,
     SMALL_FRAME_SIZE_BYTES_MAX,
@@ -42,7 +43,7 @@ fn vectors() -> BTreeMap<String, Vec<u8>> {
 
 fn raft(body: Body) -> PeerMessage {
     let message = Message { from: node(1, 1), to: node(3, 2), term: 9, body };
-    PeerMessage::Raft { group: 0x0102_0304_0506_0708, message }
+    PeerMessage::Raft { group: GroupId(0x0102_0304_0506_0708), message }
 }
 
 fn begins_again(leases: LeaseRecord) -> PeerMessage {
@@ -54,7 +55,7 @@ fn begins_again(leases: LeaseRecord) -> PeerMessage {
 /// A report without content.
 fn empty_report() -> MemberReport {
     MemberReport {
-        group: 5,
+        group: GroupId(5),
         node: node(1, 1),
         token_floor: 0,
         leader_slot: Some(2),
@@ -102,10 +103,11 @@ fn messages() -> Vec<(&'static str, PeerMessage)> {
         Entry { index: 8, term: 9, payload: data },
         Entry { index: 9, term: 9, payload: Payload::Membership(replace) },
     ];
-    let member = PeerStatus::Member { group: 5, node: node(1, 1), leader_slot: Some(0) };
+    let member = PeerStatus::Member { group: GroupId(5), node: node(1, 1), leader_slot: Some(0) };
     let fresh = FreshStatus { may_bootstrap: true, ..FreshStatus::default() };
     let (unknown, known) = (LeaseRecord::default(), LeaseRecord { joined: 8, seconds_max: 30 });
-    let admitted = |token_floor| PeerMessage::Admitted { group: 5, node: node(2, 0), token_floor };
+    let admitted =
+        |token_floor| PeerMessage::Admitted { group: GroupId(5), node: node(2, 0), token_floor };
     let epoch_start = EpochStart::default();
     let again = EpochStart { token_floor: 7, old_lease_seconds: 250, ..epoch_start };
     let pre_vote =
@@ -115,12 +117,20 @@ fn messages() -> Vec<(&'static str, PeerMessage)> {
         ("peer-003-admitted", admitted(0)),
         (
             "peer-004-commit",
-            PeerMessage::Commit { round: 5, incarnations: vec![1, 2, 3], epoch_start },
+            PeerMessage::Commit {
+                round: 5,
+                incarnations: [1, 2, 3].map(Incarnation).into(),
+                epoch_start,
+            },
         ),
         ("peer-005-join", PeerMessage::Join),
         (
             "peer-006-prepare",
-            PeerMessage::Prepare { round: u64::MAX, incarnations: vec![1, 2, 3], epoch_start },
+            PeerMessage::Prepare {
+                round: u64::MAX,
+                incarnations: [1, 2, 3].map(Incarnation).into(),
+                epoch_start,
+            },
         ),
         ("peer-007-promise", PeerMessage::Promise { round: u64::MAX }),
         ("peer-008-removed", PeerMessage::Removed { node: node(1, 4) }),
@@ -160,7 +170,11 @@ fn messages() -> Vec<(&'static str, PeerMessage)> {
         ("peer-027-status-knows-leases", begins_again(known)),
         (
             "peer-025-commit-again",
-            PeerMessage::Commit { round: 5, incarnations: vec![1, 2, 3], epoch_start: again },
+            PeerMessage::Commit {
+                round: 5,
+                incarnations: [1, 2, 3].map(Incarnation).into(),
+                epoch_start: again,
+            },
         ),
         ("peer-023-status-goes-on", resumed(0)),
         ("peer-031-status-omits-processes", resumed(300)),
@@ -168,8 +182,8 @@ fn messages() -> Vec<(&'static str, PeerMessage)> {
 }
 
 fn resumed(omitted_count: u64) -> PeerMessage {
-    let earlier = Lineage { named: vec![1, 2, 3], omitted_count };
-    PeerMessage::Resumed { group: 5, node: node(1, 1), earlier }
+    let earlier = Lineage { named: [1, 2, 3].map(Incarnation).into(), omitted_count };
+    PeerMessage::Resumed { group: GroupId(5), node: node(1, 1), earlier }
 }
 
 fn decode_frame(frame: &[u8]) -> Result<PeerMessage, PeerFault> {
@@ -216,7 +230,7 @@ fn snapshot_frames_match_the_vectors() {
     let meta = SnapshotMeta { index: 8, term: 7, membership };
     let body = Body::Snapshot { meta: meta.clone(), data: Bytes::from_static(b"state") };
     let message = Message { from: node(1, 1), to: node(3, 2), term: 9, body };
-    let (mut head, group) = (Vec::new(), 0x0102_0304_0506_0708);
+    let (mut head, group) = (Vec::new(), GroupId(0x0102_0304_0506_0708));
     encode_frame(kind::SNAPSHOT_HEAD, &snapshot_head(group, &message, &meta, 5), &mut head);
     assert_eq!(head, vectors["peer-019-snapshot-head"]);
     let head = Bytes::copy_from_slice(&head[FRAME_HEAD_SIZE_BYTES..]);
@@ -234,7 +248,7 @@ fn hellos_match_the_vectors() {
         purpose: Purpose::Messages,
         from_slot: 2,
         to_slot: 1,
-        incarnation: 0x1122_3344_5566_7788,
+        incarnation: Incarnation(0x1122_3344_5566_7788),
         fingerprint: [0xf0; 32],
         nonce: [0x0d; 32],
     };
@@ -242,7 +256,10 @@ fn hellos_match_the_vectors() {
     let acceptor = AcceptorHello {
         verdict: Verdict::Accepted,
         slot: 1,
-        process: PeerProcess { incarnation: 0x8877_6655_4433_2211, version: Version(4) },
+        process: PeerProcess {
+            incarnation: Incarnation(0x8877_6655_4433_2211),
+            version: Version(4),
+        },
         nonce: [0x0a; 32],
     };
     assert_eq!(acceptor.encode().as_slice(), vectors["peer-002-acceptor-hello"]);

@@ -12,6 +12,7 @@ use super::simulated::{Directory, SimulatedFiles};
 use super::store::{Sizes, Store};
 use crate::cluster::log::batch::Batch;
 use crate::cluster::log::replica::Replica;
+use crate::peer::ids::GroupId;
 use crate::peer::message::EpochStart;
 use crate::peer::version::Version;
 use bytes::Bytes;
@@ -63,7 +64,7 @@ pub(super) fn sample() -> Vec<Job> {
     let data = replica.continue_snapshot().expect("the table is empty");
     let snapshot = Snapshot { meta: log.pin(), form: Stored::Timed, time: NOW };
     let first = Record { write: log.take_write_after_pin(), ..record(0) };
-    let member = SavedMember { group: 5, node, epoch_start: EpochStart::default() };
+    let member = SavedMember { group: GroupId(5), node, epoch_start: EpochStart::default() };
     let begin = [
         Step::Piece { offset: 0, bytes: data.clone() },
         Step::Switch { record: first, snapshot, data, member },

@@ -5,6 +5,7 @@
 //! same hash, and refuse any format other than 1.
 
 use super::files::{FileId, Files};
+use crate::peer::ids::GroupId;
 use crate::peer::message::EpochStart;
 use prost::Message;
 use std::io;
@@ -51,7 +52,7 @@ pub(crate) enum MarkerState {
 /// The member that a log belongs to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct SavedMember {
-    pub(crate) group: u64,
+    pub(crate) group: GroupId,
     pub(crate) node: NodeId,
     pub(crate) epoch_start: EpochStart,
 }
@@ -131,7 +132,7 @@ impl Marker {
                 first_log_size_bytes: self.log_sizes[0],
                 second_log_size_bytes: self.log_sizes[1],
                 first_sequence: self.first_sequence,
-                ..of_round(kind::MEMBER, group, epoch_start)
+                ..of_round(kind::MEMBER, group.0, epoch_start)
             },
             MarkerState::Permit { until_milliseconds } => Fields {
                 kind: kind::PERMIT,
@@ -165,8 +166,11 @@ impl Marker {
 
         let state = match fields.kind {
             kind::MEMBER => {
-                let member =
-                    SavedMember { group, node: NodeId::from_u64(fields.node)?, epoch_start };
+                let member = SavedMember {
+                    group: GroupId(group),
+                    node: NodeId::from_u64(fields.node)?,
+                    epoch_start,
+                };
                 MarkerState::Member(member, fields.log_id.try_into().ok()?)
             }
             kind::PERMIT => MarkerState::Permit { until_milliseconds: permit_until_milliseconds? },

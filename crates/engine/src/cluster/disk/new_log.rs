@@ -8,6 +8,7 @@ use super::record::{Record, Snapshot};
 use super::store::Store;
 use crate::cluster::log::old_leases::begin_wait;
 use crate::cluster::log::replica::snapshot_prefix;
+use crate::peer::ids::GroupId;
 use crate::peer::message::EpochStart;
 use crate::requests::Clients;
 use std::convert::Infallible;
@@ -60,7 +61,7 @@ pub fn write_new_log<F: Files>(
     let snapshot = Snapshot { meta, form: Stored::Timed, time };
     let epoch_start = EpochStart { token_floor: token_last, ..EpochStart::default() };
     // A single server has no peers to send its group id to, so any number will do.
-    let member = SavedMember { group: settings.seed, node, epoch_start };
+    let member = SavedMember { group: GroupId(settings.seed), node, epoch_start };
 
     let mut store = Store::new(files, settings.slot, settings.sizes, settings.log_id);
     store.write_piece(0, &data)?;

@@ -10,6 +10,7 @@ use super::marker::{SECTOR_SIZE_BYTES, SavedMember, checked_size};
 use super::record::{Record, Snapshot, membership};
 use crate::cluster::log::replica::snapshot_prefix;
 use crate::peer::convert::entry_from_wire;
+use crate::peer::ids::GroupId;
 use crate::peer::message::EpochStart;
 use crate::peer::version::Version;
 use crate::peer::wire;
@@ -113,8 +114,11 @@ impl Stopped {
             old_lease_seconds,
             ..EpochStart::default()
         };
-        let member =
-            SavedMember { group: head.group, node: NodeId::from_u64(head.node)?, epoch_start };
+        let member = SavedMember {
+            group: GroupId(head.group),
+            node: NodeId::from_u64(head.node)?,
+            epoch_start,
+        };
         let snapshot = Snapshot { meta, form: Stored::Timed, time };
         Some(Self { member, record, snapshot, data: file })
     }

@@ -6,6 +6,7 @@
 //! `Reclaim` command. Once the node has applied that entry, it also has all earlier ones.
 
 use crate::cluster::log::orphans::Orphans;
+use crate::peer::ids::Incarnation;
 use crate::peer::message::Orphan;
 use std::time::Duration;
 use ticketing_lock_core::{Instant, Owner, SessionId};
@@ -22,21 +23,21 @@ const ROUND_COUNT_MAX: u64 = 5;
 pub(crate) struct CatchUp {
     /// Distinguishes this process's catch-up entries from those of earlier processes and other
     /// nodes.
-    incarnation: u64,
+    incarnation: Incarnation,
     /// Counts from 1.
     round: u64,
     began: Instant,
 }
 
 impl CatchUp {
-    pub(crate) const fn first_round(incarnation: u64, now: Instant) -> Self {
+    pub(crate) const fn first_round(incarnation: Incarnation, now: Instant) -> Self {
         Self { incarnation, round: 1, began: now }
     }
 
     /// The dummy orphan to report in this round. Its token matches no grant, so reclaiming it is
     /// harmless.
     pub(crate) const fn orphan(self) -> Orphan {
-        let session = SessionId::from_u64(self.incarnation);
+        let session = SessionId::from_u64(self.incarnation.0);
         Orphan { owner: Owner { session, request_id: self.round }, token: u64::MAX }
     }
 

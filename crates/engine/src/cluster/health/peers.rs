@@ -5,6 +5,7 @@ use super::capacity::Room;
 use super::round_trips::RoundTrips;
 use crate::limits::PREDECESSOR_TIME;
 use crate::peer::hello::PeerProcess;
+use crate::peer::ids::Incarnation;
 use crate::peer::message::{DrainReport, Fitness};
 use crate::peer::version::Version;
 use std::ops::{Index, IndexMut};
@@ -40,11 +41,11 @@ pub(crate) struct PeriodicReport {
 
 impl Peer {
     /// The process that this node reaches at the slot's address, if the link is open.
-    pub(crate) fn linked(&self) -> Option<u64> {
+    pub(crate) fn linked(&self) -> Option<Incarnation> {
         self.process.map(|process| process.incarnation)
     }
 
-    pub(crate) fn is_linked(&self, incarnation: u64) -> bool {
+    pub(crate) fn is_linked(&self, incarnation: Incarnation) -> bool {
         self.linked() == Some(incarnation)
     }
 
@@ -54,16 +55,16 @@ impl Peer {
     }
 
     /// The newest protocol version of a process, which only a link to that process reveals.
-    pub(crate) fn version_of(&self, incarnation: u64) -> Option<Version> {
+    pub(crate) fn version_of(&self, incarnation: Incarnation) -> Option<Version> {
         self.version().filter(|_| self.is_linked(incarnation))
     }
 
-    pub(crate) fn knows(&self, incarnation: u64, version: Version) -> bool {
+    pub(crate) fn knows(&self, incarnation: Incarnation, version: Version) -> bool {
         self.version_of(incarnation).unwrap_or(Version::FIRST) >= version
     }
 
     /// Whether this node has a link to the process, and its version supports the durable log.
-    pub(crate) fn is_durable(&self, incarnation: u64) -> bool {
+    pub(crate) fn is_durable(&self, incarnation: Incarnation) -> bool {
         self.version_of(incarnation).is_some_and(Version::has_durable_log)
     }
 

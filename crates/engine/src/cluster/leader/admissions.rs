@@ -1,6 +1,7 @@
 //! Tracks the joining processes that a leader is admitting to the cluster.
 
 use crate::cluster::membership::member::Member;
+use crate::peer::ids::Incarnation;
 use std::collections::BTreeMap;
 use ticketing_lock_core::Instant;
 use ticketing_raft_log::{MemberStatus, Membership, MembershipChange, NodeId, ProposalId};
@@ -8,9 +9,9 @@ use ticketing_raft_log::{MemberStatus, Membership, MembershipChange, NodeId, Pro
 #[derive(Debug, Default)]
 pub(crate) struct Admissions {
     /// The slot and incarnation of the joining process behind each undecided proposal.
-    proposed: BTreeMap<ProposalId, (u8, u64)>,
+    proposed: BTreeMap<ProposalId, (u8, Incarnation)>,
     /// Processes admitted in this term, by incarnation.
-    admitted: BTreeMap<u64, NodeId>,
+    admitted: BTreeMap<Incarnation, NodeId>,
 }
 
 impl Admissions {
@@ -19,13 +20,19 @@ impl Admissions {
     }
 
     /// The node id of an admitted process.
-    pub(crate) fn node_of(&self, incarnation: u64) -> Option<NodeId> {
+    pub(crate) fn node_of(&self, incarnation: Incarnation) -> Option<NodeId> {
         self.admitted.get(&incarnation).copied()
     }
 
     /// Proposes the next membership change towards admitting a process, unless its slot still has
     /// an active member.
-    pub(crate) fn propose(&mut self, slot: u8, incarnation: u64, own: &mut Member, now: Instant) {
+    pub(crate) fn propose(
+        &mut self,
+        slot: u8,
+        incarnation: Incarnation,
+        own: &mut Member,
+        now: Instant,
+    ) {
         // Two processes in one slot could both vote, so the previous one has to be gone.
         let lives =
             |member: &MemberStatus| member.id.slot() == slot && member.is_heard == Some(true);
@@ -45,7 +52,7 @@ impl Admissions {
         proposal: ProposalId,
         change: Option<MembershipChange>,
         members: &Membership,
-    ) -> Option<(u64, NodeId)> {
+    ) -> Option<(Incarnation, NodeId)> {
         let (_, incarnation) = self.proposed.remove(&proposal)?;
         self.admitted.retain(|_, node| members.contains(*node));
         let MembershipChange::AddLearner(node) = change? else { return None };
@@ -59,12 +66,12 @@ impl Admissions {
     }
 
     #[cfg(test)]
-    pub(crate) fn proposed(&self) -> impl Iterator<Item = (u8, u64)> {
+    pub(crate) fn proposed(&self) -> impl Iterator<Item = (u8, Incarnation)> {
         self.proposed.values().copied()
     }
 
     #[cfg(test)]
-    pub(crate) fn admitted(&self) -> impl Iterator<Item = (u64, NodeId)> {
+    pub(crate) fn admitted(&self) -> impl Iterator<Item = (Incarnation, NodeId)> {
         self.admitted.iter().map(|(incarnation, node)| (*incarnation, *node))
     }
 }

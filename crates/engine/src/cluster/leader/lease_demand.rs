@@ -6,6 +6,7 @@
 //! longest possible lease, and serves clients only once a majority has confirmed this. A node with
 //! a durable log never offers such a record, so it can confirm every demand at once.
 
+use crate::peer::ids::GroupId;
 use crate::peer::message::LeaseLimit;
 use ticketing_lock_core::limits::LEASE_SECONDS_MAX;
 use ticketing_raft_log::Membership;
@@ -38,7 +39,7 @@ impl LeaseDemand {
 /// Builds the confirmation of a lease demand. Its `joined` field changes whenever a process joins.
 /// A leader of protocol version 4 only completes an admission once a majority has confirmed the new
 /// value.
-pub(crate) fn confirmation(demand: LeaseLimit, group: u64, members: &Membership) -> LeaseLimit {
+pub(crate) fn confirmation(demand: LeaseLimit, group: GroupId, members: &Membership) -> LeaseLimit {
     let count: u64 = members.generations.iter().map(|generation| u64::from(*generation)).sum();
-    LeaseLimit { joined: group.wrapping_add(count), ..demand }
+    LeaseLimit { joined: group.0.wrapping_add(count), ..demand }
 }

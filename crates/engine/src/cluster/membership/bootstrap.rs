@@ -27,6 +27,7 @@ use crate::limits::{
     BOOTSTRAP_ROUND_TIME_MAX, JOIN_REQUEST_PAUSE, LIFE_TOKEN_COUNT_MAX, PEER_STATUS_TIME_MAX,
     STATUS_PAUSE,
 };
+use crate::peer::ids::{GroupId, Incarnation};
 use crate::peer::message::{EpochRecord, EpochStart, FreshStatus, PeerMessage, PeerStatus};
 use ticketing_lock_core::Instant;
 use ticketing_lock_core::limits::LEASE_SECONDS_MAX;
@@ -45,9 +46,9 @@ const ROUND_STEP: u64 = 1 << 32;
 #[allow(clippy::large_enum_variant, reason = "actions are rare, and most of them are messages")]
 pub(crate) enum Action {
     /// Start the log as one of the first members.
-    Bootstrap { group: u64, node: NodeId, voters: Vec<NodeId>, epoch_start: EpochStart },
+    Bootstrap { group: GroupId, node: NodeId, voters: Vec<NodeId>, epoch_start: EpochStart },
     /// Start the log as a learner that the leader has admitted.
-    Join { group: u64, node: NodeId, token_floor: u64 },
+    Join { group: GroupId, node: NodeId, token_floor: u64 },
     /// Record this promise in the state directory, before any further message is sent.
     Record { promise: Promise, permit: Option<Permit> },
     /// Exit, because a peer has said that this process is no longer a member.
@@ -62,7 +63,7 @@ pub(crate) enum Action {
 #[derive(Clone, Copy, Debug)]
 #[cfg_attr(test, derive(Hash))]
 struct Peer {
-    incarnation: u64,
+    incarnation: Incarnation,
     is_linked: bool,
     status: Option<(PeerStatus, Instant)>,
 }
@@ -78,7 +79,7 @@ pub(crate) struct MemberState {
 #[cfg_attr(test, derive(Clone, Hash))]
 enum Phase {
     Fresh,
-    Member { group: u64, node: NodeId, founders: Option<Founders> },
+    Member { group: GroupId, node: NodeId, founders: Option<Founders> },
     Removed,
 }
 
@@ -87,7 +88,7 @@ enum Phase {
 #[derive(Clone, Debug)]
 #[cfg_attr(test, derive(Hash))]
 struct Founders {
-    incarnations: Vec<u64>,
+    incarnations: Vec<Incarnation>,
     epoch_start: EpochStart,
 }
 
@@ -120,7 +121,7 @@ pub(crate) struct Bootstrap {
     promised_until: Instant,
     /// The number of the first promised round that may have been committed, and the incarnation of
     /// each slot's process in that round.
-    first_round: Option<(u64, Vec<u64>)>,
+    first_round: Option<(u64, Vec<Incarnation>)>,
     /// Whether a majority of the processes in `first_round` have since been replaced. They may have
     /// formed a cluster without this process.
     may_have_missed_bootstrap: bool,
@@ -145,12 +146,12 @@ impl Bootstrap {
     }
 
     /// Makes this process the member that it has restored from its state directory.
-    pub(crate) fn resume(&mut self, group: u64, node: NodeId) {
+    pub(crate) fn resume(&mut self, group: GroupId, node: NodeId) {
         self.become_member(group, node, None);
     }
 
     /// The group and this process's node id, once it is a member.
-    pub(crate) fn member(&self) -> Option<(u64, NodeId)> {
+    pub(crate) fn member(&self) -> Option<(GroupId, NodeId)> {
         match self.phase {
             Phase::Member { group, node, .. } => Some((group, node)),
             Phase::Fresh | Phase::Removed => None,
@@ -158,12 +159,12 @@ impl Bootstrap {
     }
 
     /// The incarnation of the process that this node trusts for `slot`.
-    pub(crate) fn incarnation_of(&self, slot: u8) -> Option<u64> {
+    pub(crate) fn incarnation_of(&self, slot: u8) -> Option<Incarnation> {
         self.peers.get(usize::from(slot)).copied().flatten().map(|peer| peer.incarnation)
     }
 
     /// The process at the other end of this node's link to a slot.
-    pub(crate) fn linked_to(&self, slot: u8) -> Option<u64> {
+    pub(crate) fn linked_to(&self, slot: u8) -> Option<Incarnation> {
         let peer = self.peers.get(usize::from(slot)).copied().flatten();
         peer.filter(|peer| peer.is_linked).map(|peer| peer.incarnation)
     }
@@ -197,7 +198,7 @@ impl Bootstrap {
 
     /// Records which process this node's link to `slot` reaches. `None` means that the link is
     /// closed.
-    pub(crate) fn set_link(&mut self, slot: u8, incarnation: Option<u64>) {
+    pub(crate) fn set_link(&mut self, slot: u8, incarnation: Option<Incarnation>) {
         let peer = &mut self.peers[usize::from(slot)];
         if let Some(peer) = peer {
             peer.is_linked = false;
@@ -210,7 +211,7 @@ impl Bootstrap {
     }
 
     /// Records that a process claims `slot`. Returns whether it is the slot's trusted process.
-    pub(crate) fn observe(&mut self, slot: u8, incarnation: u64) -> bool {
+    pub(crate) fn observe(&mut self, slot: u8, incarnation: Incarnation) -> bool {
         let peer = &mut self.peers[usize::from(slot)];
         if peer.is_none_or(|peer| peer.incarnation != incarnation && !peer.is_linked) {
             *peer = Some(Peer { incarnation, is_linked: false, status: None });
@@ -219,7 +220,7 @@ impl Bootstrap {
     }
 
     /// Discards the status of a process whose link is closed.
-    pub(crate) fn peer_closed(&mut self, slot: u8, incarnation: u64) {
+    pub(crate) fn peer_closed(&mut self, slot: u8, incarnation: Incarnation) {
         if let Some(peer) = &mut self.peers[usize::from(slot)]
             && peer.incarnation == incarnation
         {
@@ -232,7 +233,7 @@ impl Bootstrap {
     pub(crate) fn receive(
         &mut self,
         slot: u8,
-        incarnation: u64,
+        incarnation: Incarnation,
         message: &PeerMessage,
         own: MemberState,
         now: Instant,
@@ -280,7 +281,7 @@ impl Bootstrap {
     /// Whether to accept an admission as `node`. Two successive leaders may both admit this
     /// process. The later id wins, because the cluster no longer sends to the earlier one. Only a
     /// learner may change its id: a voter would forget the votes that it cast under the old id.
-    fn accepts_admission(&self, group: u64, node: NodeId, is_learner: bool) -> bool {
+    fn accepts_admission(&self, group: GroupId, node: NodeId, is_learner: bool) -> bool {
         let is_due = match self.phase {
             Phase::Fresh => true,
             Phase::Member { group: own_group, node: own, .. } => {
@@ -308,11 +309,11 @@ impl Bootstrap {
         // only until they restart.
         if let (Phase::Fresh, PeerStatus::Member { group, .. }) = (&self.phase, status)
             && let Some(Promise { round, epoch_start }) = self.history.promise
-            && round == group
+            && GroupId(round) == group
             && self.may_take_part(round, epoch_start, now)
         {
             let founders = Founders { incarnations: Vec::new(), epoch_start };
-            return self.start_cluster(round, founders, actions);
+            return self.start_cluster(GroupId(round), founders, actions);
         }
 
         let (Phase::Member { group, node, founders }, PeerStatus::Fresh(_)) = (&self.phase, status)
@@ -326,18 +327,22 @@ impl Bootstrap {
         if let Some(founders) = founders
             && founders.incarnations.get(usize::from(slot)) == Some(&incarnation)
         {
-            actions.push(Action::Send(slot, founders.commit(*group)));
+            actions.push(Action::Send(slot, founders.commit(group.0)));
         }
     }
 
     fn start_round(&mut self, now: Instant, actions: &mut Vec<Action>) {
         let Some(epoch_start) = self.epoch_start(now) else { return };
-        let last = self.history.promise.map_or(self.settings.incarnation, |promise| promise.round);
+        let last =
+            self.history.promise.map_or(self.settings.incarnation.0, |promise| promise.round);
         let number = last.wrapping_add(ROUND_STEP);
         self.promise(Promise { round: number, epoch_start }, now, actions);
 
-        let mut incarnations: Vec<_> =
-            self.peers.iter().map(|peer| peer.map_or(0, |peer| peer.incarnation)).collect();
+        let mut incarnations: Vec<_> = self
+            .peers
+            .iter()
+            .map(|peer| peer.map_or(Incarnation(0), |peer| peer.incarnation))
+            .collect();
         incarnations[usize::from(self.settings.slot)] = self.settings.incarnation;
         let mut promised = vec![false; incarnations.len()];
         promised[usize::from(self.settings.slot)] = true;
@@ -357,7 +362,7 @@ impl Bootstrap {
         &mut self,
         slot: u8,
         round: u64,
-        incarnations: &[u64],
+        incarnations: &[Incarnation],
         epoch_start: EpochStart,
         now: Instant,
         actions: &mut Vec<Action>,
@@ -393,7 +398,7 @@ impl Bootstrap {
 
     /// Whether the processes of an earlier round may have bootstrapped the cluster without this one
     /// and lost its state.
-    fn may_have_missed(&mut self, round: u64, incarnations: &[u64]) -> bool {
+    fn may_have_missed(&mut self, round: u64, incarnations: &[Incarnation]) -> bool {
         let (_, first) = match &mut self.first_round {
             Some(first) if first.0 % ROUND_STEP != round % ROUND_STEP => first,
             // This is the first round seen, or the same coordinator is asking again, which means
@@ -406,7 +411,7 @@ impl Bootstrap {
     }
 
     /// Whether a round was proposed to this process, not to an earlier one of its slot.
-    fn names_this_process(&self, incarnations: &[u64]) -> bool {
+    fn names_this_process(&self, incarnations: &[Incarnation]) -> bool {
         incarnations.len() == self.peers.len()
             && incarnations[usize::from(self.settings.slot)] == self.settings.incarnation
     }
@@ -415,7 +420,7 @@ impl Bootstrap {
     fn receive_promise(
         &mut self,
         slot: u8,
-        incarnation: u64,
+        incarnation: Incarnation,
         number: u64,
         now: Instant,
         actions: &mut Vec<Action>,
@@ -437,7 +442,7 @@ impl Bootstrap {
             actions.push(Action::Send(slot, founders.commit(number)));
         }
         if self.may_take_part(number, founders.epoch_start, now) {
-            self.start_cluster(number, founders, actions);
+            self.start_cluster(GroupId(number), founders, actions);
         }
     }
 
@@ -458,7 +463,7 @@ impl Bootstrap {
         let may_commit = self.history.promise.is_some_and(|promise| promise.round == round)
             || slot != COORDINATOR_SLOT && now >= self.promised_until;
         if may_commit && self.may_take_part(round, founders.epoch_start, now) {
-            self.start_cluster(round, founders, actions);
+            self.start_cluster(GroupId(round), founders, actions);
         }
     }
 
@@ -469,14 +474,15 @@ impl Bootstrap {
     /// unaware of this epoch. Meanwhile, the other founders keep resending the commit.
     fn may_take_part(&self, round: u64, epoch_start: EpochStart, now: Instant) -> bool {
         let statuses = self.others().filter_map(|slot| self.status(slot, now));
-        let members = statuses
-            .filter(|status| matches!(status, PeerStatus::Member { group, .. } if *group == round));
+        let members = statuses.filter(
+            |status| matches!(status, PeerStatus::Member { group, .. } if *group == GroupId(round)),
+        );
         epoch_start.is_first()
             || self.history.permit.is_some()
             || members.count() > self.peers.len() / 2
     }
 
-    fn start_cluster(&mut self, group: u64, founders: Founders, actions: &mut Vec<Action>) {
+    fn start_cluster(&mut self, group: GroupId, founders: Founders, actions: &mut Vec<Action>) {
         let id = |slot| NodeId::new(FIRST_GENERATION, slot).expect("a slot of a cluster");
         let node = id(self.settings.slot);
         let voters = (0..self.settings.slot_count).map(id).collect();
@@ -485,7 +491,7 @@ impl Bootstrap {
         actions.push(Action::Bootstrap { group, node, voters, epoch_start });
     }
 
-    fn become_member(&mut self, group: u64, node: NodeId, founders: Option<Founders>) {
+    fn become_member(&mut self, group: GroupId, node: NodeId, founders: Option<Founders>) {
         self.phase = Phase::Member { group, node, founders };
         self.round = None;
         self.history = SlotHistory { was_member: true, ..SlotHistory::default() };

@@ -1,6 +1,7 @@
 //! What a process starts with: its settings, and what its state directory says.
 
 use crate::limits::{PERMIT_TIME, TOKENS_PER_MILLISECOND};
+use crate::peer::ids::Incarnation;
 use crate::peer::message::EpochStart;
 use ticketing_lock_core::Instant;
 
@@ -16,7 +17,7 @@ pub struct BootstrapSettings {
     pub slot: u8,
     pub slot_count: u8,
     /// Random. Distinguishes the processes that run in a slot one after another.
-    pub incarnation: u64,
+    pub incarnation: Incarnation,
     /// The end of the bootstrap window. Not in the future if the window was closed at startup.
     pub bootstrap_until: Instant,
     /// Whether there is a state directory.

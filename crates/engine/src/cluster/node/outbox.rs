@@ -1,6 +1,7 @@
 //! Queues a node's messages to its peers until the I/O layer takes them.
 
 use crate::peer::frames::Frames;
+use crate::peer::ids::GroupId;
 use crate::peer::limits::HELD_FRAMES_SIZE_BYTES_MAX;
 use crate::peer::message::PeerMessage;
 use bytes::Buf;
@@ -12,7 +13,7 @@ pub(super) struct Outbox {
     /// are dropped and Raft will resend what is still needed.
     frames: Vec<Option<Frames>>,
     /// The queued snapshot messages, each with the id of its Raft group.
-    snapshots: Vec<(u64, Message)>,
+    snapshots: Vec<(GroupId, Message)>,
 }
 
 impl Outbox {
@@ -60,7 +61,7 @@ impl Outbox {
         !self.snapshots.is_empty()
     }
 
-    pub(super) fn take_snapshots(&mut self) -> Vec<(u64, Message)> {
+    pub(super) fn take_snapshots(&mut self) -> Vec<(GroupId, Message)> {
         std::mem::take(&mut self.snapshots)
     }
 }

@@ -9,13 +9,14 @@ use crate::cluster::log::versions::Versions;
 use crate::cluster::membership::bootstrap::Bootstrap;
 use crate::cluster::membership::lineage::Lineages;
 use crate::cluster::membership::member::Member;
+use crate::peer::ids::{GroupId, Incarnation};
 use crate::peer::message::DrainOrder;
 use ticketing_lock_core::Command;
 use ticketing_raft_log::{NodeId, RaftLog};
 
 pub(crate) struct View<'a> {
     pub(crate) settings: &'a NodeSettings,
-    pub(crate) group: u64,
+    pub(crate) group: GroupId,
     pub(crate) drain_order: DrainOrder,
     pub(crate) bootstrap: &'a Bootstrap,
     pub(crate) lineages: &'a Lineages,
@@ -38,7 +39,7 @@ pub(crate) struct ViewMut<'a> {
 pub(crate) fn view(node: &Node) -> View<'_> {
     View {
         settings: &node.settings,
-        group: node.member.as_ref().map_or(0, |member| member.epoch.group()),
+        group: node.member.as_ref().map_or(GroupId(0), |member| member.epoch.group()),
         drain_order: node.drain.order(),
         bootstrap: &node.bootstrap,
         lineages: &node.lineages,
@@ -66,6 +67,6 @@ pub(crate) fn enqueue(node: &mut Node, command: Command<'_>) {
     node.enqueue(command);
 }
 
-pub(crate) fn send_admitted(node: &mut Node, incarnation: u64, id: NodeId) {
+pub(crate) fn send_admitted(node: &mut Node, incarnation: Incarnation, id: NodeId) {
     node.send_admitted(id.slot(), incarnation, id);
 }

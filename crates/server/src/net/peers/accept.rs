@@ -17,6 +17,7 @@ use std::net::{IpAddr, SocketAddr};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use ticketing_engine::peer::convert::decode;
 use ticketing_engine::peer::hello::{DialerHello, Purpose};
+use ticketing_engine::peer::ids::Incarnation;
 use ticketing_lock_core::Instant;
 use tokio::io::BufReader;
 use tokio::net::{TcpListener, TcpStream};
@@ -155,7 +156,12 @@ async fn serve(peers: &Peers, mut stream: Box<dyn PeerStream>, hello: DialerHell
 }
 
 /// Handles the frames of a link until it ends. Returns the reason.
-async fn read(peers: &Peers, slot: u8, incarnation: u64, stream: Box<dyn PeerStream>) -> io::Error {
+async fn read(
+    peers: &Peers,
+    slot: u8,
+    incarnation: Incarnation,
+    stream: Box<dyn PeerStream>,
+) -> io::Error {
     let mut reader = BufReader::with_capacity(READ_SIZE_BYTES, stream);
     loop {
         let (kind, payload) = match read_frame(&mut reader).await {

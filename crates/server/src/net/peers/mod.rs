@@ -31,6 +31,7 @@ use ticketing_engine::cluster::health::step_downs::StepDowns;
 use ticketing_engine::cluster::membership::slots::Slots;
 use ticketing_engine::cluster::membership::waiting::WaitReason;
 use ticketing_engine::cluster::node::{Exit, PeerViolation};
+use ticketing_engine::peer::ids::Incarnation;
 use ticketing_engine::peer::message::PeerMessage;
 use ticketing_raft_log::Role;
 use tokio::io::{AsyncRead, AsyncWrite};
@@ -49,7 +50,7 @@ const REPORT_PAUSE: Duration = Duration::from_millis(500);
 pub(crate) struct Peers {
     shared: Arc<Shared>,
     config: ClusterConfig,
-    incarnation: u64,
+    incarnation: Incarnation,
     credentials: PeerCredentials,
     /// The threads for TLS handshakes with peers, separate from the threads for clients.
     threads: Background,
@@ -65,7 +66,7 @@ impl Peers {
     pub(crate) fn new(
         shared: Arc<Shared>,
         config: ClusterConfig,
-        incarnation: u64,
+        incarnation: Incarnation,
         credentials: PeerCredentials,
     ) -> io::Result<Arc<Self>> {
         let links = Links::default();
@@ -113,7 +114,7 @@ impl Peers {
     fn handle(
         &self,
         slot: u8,
-        incarnation: u64,
+        incarnation: Incarnation,
         message: PeerMessage,
     ) -> Option<Result<(), PeerViolation>> {
         self.shared.cluster(|engine, now| engine.peer_message(slot, incarnation, message, now))

@@ -11,6 +11,7 @@ use ticketing_engine::peer::assembly::Assembly;
 use ticketing_engine::peer::convert::{encode_frame, snapshot_head};
 use ticketing_engine::peer::fault::PeerFault;
 use ticketing_engine::peer::hello::Purpose;
+use ticketing_engine::peer::ids::{GroupId, Incarnation};
 use ticketing_engine::peer::limits::{CHUNK_SIZE_BYTES, FRAME_HEAD_SIZE_BYTES};
 use ticketing_engine::peer::wire::{SnapshotHead, kind};
 use ticketing_raft_log::{Body, Message, SnapshotOutcome};
@@ -34,7 +35,7 @@ pub(super) async fn send_all(peers: Arc<Peers>) {
     }
 }
 
-async fn send(peers: Arc<Peers>, group: u64, message: Message) {
+async fn send(peers: Arc<Peers>, group: GroupId, message: Message) {
     let to = message.to;
     let outcome = match try_send(&peers, group, message).await {
         Ok(size) => {
@@ -49,7 +50,7 @@ async fn send(peers: Arc<Peers>, group: u64, message: Message) {
     peers.shared.cluster(|engine, now| engine.snapshot_sent(to, outcome, now));
 }
 
-async fn try_send(peers: &Peers, group: u64, mut message: Message) -> io::Result<usize> {
+async fn try_send(peers: &Peers, group: GroupId, mut message: Message) -> io::Result<usize> {
     let body = std::mem::replace(&mut message.body, Body::TimeoutNow);
     let Body::Snapshot { meta, data } = body else {
         return Err(io::Error::other("not a snapshot"));
@@ -82,7 +83,7 @@ async fn write(stream: &mut dyn PeerStream, head: &SnapshotHead, data: &Bytes) -
 pub(super) async fn receive(
     peers: &Peers,
     slot: u8,
-    incarnation: u64,
+    incarnation: Incarnation,
     stream: &mut dyn PeerStream,
 ) -> io::Result<u64> {
     let broken = |fault: PeerFault| io::Error::new(io::ErrorKind::InvalidData, fault.to_string());
@@ -144,8 +145,8 @@ mod tests {
     use ticketing_lock_core::TableLimits;
     use ticketing_raft_log::{Membership, NodeId, SnapshotMeta};
 
-    const GROUP: u64 = 7;
-    const LEADER_INCARNATION: u64 = 5;
+    const GROUP: GroupId = GroupId(7);
+    const LEADER_INCARNATION: Incarnation = Incarnation(5);
 
     fn id(generation: u32, slot: u8) -> NodeId {
         NodeId::new(generation, slot).expect("valid")
@@ -158,7 +159,7 @@ mod tests {
         let bootstrap = BootstrapSettings {
             slot: 1,
             slot_count: 3,
-            incarnation: 6,
+            incarnation: Incarnation(6),
             bootstrap_until: now,
             has_directory: false,
             unix_milliseconds_at_zero: 0,
@@ -195,14 +196,14 @@ mod tests {
     /// The result of receiving a snapshot for the second process of slot 1.
     async fn answer(peers: &Peers) -> io::Result<u64> {
         let membership = Membership {
-            voters: vec![id(1, 0), id(1, 1), id(1, 2)],
+            voters: vec![id(1, Incarnation(0)), id(1, 1), id(1, 2)],
             outgoing: Vec::new(),
             learners: vec![id(2, 1)],
             generations: [1, 2, 1, 0, 0],
         };
         let meta = SnapshotMeta { index: 9, term: 3, membership };
         let body = Body::Snapshot { meta: meta.clone(), data: Bytes::new() };
-        let message = Message { from: id(1, 0), to: id(2, 1), term: 4, body };
+        let message = Message { from: id(1, Incarnation(0)), to: id(2, 1), term: 4, body };
         let (mut theirs, mut ours) = tokio::io::duplex(CHUNK_SIZE_BYTES);
         let head = snapshot_head(GROUP, &message, &meta, 1);
         write(&mut theirs, &head, &Bytes::from_static(b"x")).await.expect("room");

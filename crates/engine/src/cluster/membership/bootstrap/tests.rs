@@ -2,6 +2,7 @@
 
 use super::*;
 use crate::cluster::membership::waiting::WaitReason;
+use crate::peer::ids::Incarnation;
 use std::time::Duration;
 
 mod model;
@@ -16,7 +17,7 @@ fn bootstrap(round: &[u64]) -> Bootstrap {
     let settings = BootstrapSettings {
         slot: slot_count - 1,
         slot_count,
-        incarnation: OWN,
+        incarnation: Incarnation(OWN),
         bootstrap_until: NOW.after(Duration::from_secs(900)),
         has_directory: false,
         unix_milliseconds_at_zero: 0,
@@ -28,14 +29,14 @@ fn bootstrap(round: &[u64]) -> Bootstrap {
 
 fn link_all(bootstrap: &mut Bootstrap, round: &[u64]) {
     for (slot, incarnation) in (0..).zip(&round[..round.len() - 1]) {
-        bootstrap.set_link(slot, Some(*incarnation));
+        bootstrap.set_link(slot, Some(Incarnation(*incarnation)));
         let status = PeerMessage::Status(PeerStatus::Fresh(FreshStatus {
             may_bootstrap: true,
             ..FreshStatus::default()
         }));
         bootstrap.receive(
             slot,
-            *incarnation,
+            Incarnation(*incarnation),
             &status,
             MemberState::default(),
             NOW,
@@ -50,12 +51,12 @@ fn promises_round(bootstrap: &mut Bootstrap, count: u64, incarnations: &[u64]) -
     let mut actions = Vec::new();
     let prepare = PeerMessage::Prepare {
         round,
-        incarnations: incarnations.to_vec(),
+        incarnations: incarnations.iter().copied().map(Incarnation).collect(),
         epoch_start: EpochStart::default(),
     };
     bootstrap.receive(
         COORDINATOR_SLOT,
-        incarnations[0],
+        Incarnation(incarnations[0]),
         &prepare,
         MemberState::default(),
         NOW,
@@ -125,7 +126,7 @@ fn only_rounds_of_the_linked_coordinator_that_name_this_process_are_promised() {
     assert!(!promises_round(&mut bootstrap, 3, &[10, 11, OWN, 12, 13]), "another slot count");
     bootstrap.set_link(COORDINATOR_SLOT, None);
     assert!(!promises_round(&mut bootstrap, 4, &round), "no link to the coordinator");
-    bootstrap.set_link(COORDINATOR_SLOT, Some(10));
+    bootstrap.set_link(COORDINATOR_SLOT, Some(Incarnation(10)));
     assert!(promises_round(&mut bootstrap, 5, &round));
 }
 
@@ -137,10 +138,18 @@ fn no_further_epoch_begins_before_every_process_is_ready_for_it() {
     let ready = NOW.after(Duration::from_secs(30));
     bootstrap.history.next_epoch_from = ready;
     let epoch_start = EpochStart { token_floor: 1, old_lease_seconds: 1, ..EpochStart::default() };
-    let prepare = PeerMessage::Prepare { round: 1, incarnations: round.to_vec(), epoch_start };
+    let prepare =
+        PeerMessage::Prepare { round: 1, incarnations: round.map(Incarnation).into(), epoch_start };
     for (now, is_promised) in [(NOW, false), (ready, true)] {
         let (mut actions, own) = (Vec::new(), MemberState::default());
-        bootstrap.receive(COORDINATOR_SLOT, round[0], &prepare, own, now, &mut actions);
+        bootstrap.receive(
+            COORDINATOR_SLOT,
+            Incarnation(round[0]),
+            &prepare,
+            own,
+            now,
+            &mut actions,
+        );
         assert_eq!(!actions.is_empty(), is_promised);
         assert_eq!(bootstrap.own_status(now).may_begin_again, is_promised);
     }
@@ -156,9 +165,20 @@ fn a_round_that_would_not_outlast_the_foreign_leases_is_not_promised() {
         [(NOW, 0, false), (NOW, 29, false), (NOW, 30, true), (end, 0, true)]
     {
         let epoch_start = EpochStart { foreign_lease_seconds: seconds, ..EpochStart::default() };
-        let prepare = PeerMessage::Prepare { round: 1, incarnations: round.to_vec(), epoch_start };
+        let prepare = PeerMessage::Prepare {
+            round: 1,
+            incarnations: round.map(Incarnation).into(),
+            epoch_start,
+        };
         let (mut actions, own) = (Vec::new(), MemberState::default());
-        bootstrap.receive(COORDINATOR_SLOT, round[0], &prepare, own, now, &mut actions);
+        bootstrap.receive(
+            COORDINATOR_SLOT,
+            Incarnation(round[0]),
+            &prepare,
+            own,
+            now,
+            &mut actions,
+        );
         assert_eq!(!actions.is_empty(), is_promised, "{seconds} s");
     }
 }
@@ -182,7 +202,7 @@ fn the_first_epoch_waits_for_the_longest_foreign_lease_or_does_not_begin() {
             };
             let (status, own) =
                 (PeerMessage::Status(PeerStatus::Fresh(fresh)), MemberState::default());
-            bootstrap.receive(slot, incarnation, &status, own, NOW, &mut Vec::new());
+            bootstrap.receive(slot, Incarnation(incarnation), &status, own, NOW, &mut Vec::new());
         }
         let epoch_start = bootstrap.epoch_start(NOW);
         assert_eq!(epoch_start.map(|first| first.foreign_lease_seconds), wait, "{needs:?}");

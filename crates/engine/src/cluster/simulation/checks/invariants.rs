@@ -3,6 +3,7 @@
 use crate::cluster::log::old_leases::OLD_LEASES_OWNER;
 use crate::cluster::simulation::timeline::Seconds;
 use crate::cluster::simulation::world::call::describe_keys;
+use crate::peer::ids::Incarnation;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use ticketing_lock_core::{Owner, SessionId};
@@ -46,7 +47,7 @@ impl fmt::Display for Held {
 /// A position in the order in which one process received requests.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Arrival {
-    pub(crate) incarnation: u64,
+    pub(crate) incarnation: Incarnation,
     pub(crate) number: u64,
 }
 
@@ -56,18 +57,18 @@ pub(crate) struct Records {
     /// The largest token received so far, over time.
     newest: Vec<(u64, u64)>,
     /// The process that leads each term.
-    leaders: BTreeMap<u64, u64>,
+    leaders: BTreeMap<u64, Incarnation>,
     /// Requests that some node has granted, by the process that received them.
-    granted: BTreeSet<(u64, Owner)>,
+    granted: BTreeSet<(Incarnation, Owner)>,
     /// The last entry that granted each request, and the first that withdrew it.
     granted_at: BTreeMap<Owner, u64>,
     withdrawn_at: BTreeMap<Owner, u64>,
     /// Requests that were refused, by the process that received them.
-    refused: BTreeSet<(u64, Owner)>,
+    refused: BTreeSet<(Incarnation, Owner)>,
     /// The only requests that may be both granted and refused: those of frozen clients.
-    skipped: BTreeSet<(u64, Owner)>,
+    skipped: BTreeSet<(Incarnation, Owner)>,
     /// For each token of a process, whether it was sent to a client or skipped.
-    is_sent: BTreeMap<(u64, u64), bool>,
+    is_sent: BTreeMap<(Incarnation, u64), bool>,
     /// Sessions whose requests never wait, and have ascending ids.
     pub(crate) in_order: Vec<SessionId>,
 }
@@ -88,7 +89,7 @@ impl Records {
     }
 
     /// Notes the leader of a term. There is only one.
-    pub(crate) fn leads(&mut self, term: u64, incarnation: u64) {
+    pub(crate) fn leads(&mut self, term: u64, incarnation: Incarnation) {
         let first = *self.leaders.entry(term).or_insert(incarnation);
         assert_eq!(first, incarnation, "two leaders of term {}", term % EPOCH_INDEX_COUNT);
     }
@@ -126,7 +127,7 @@ impl Records {
     }
 
     /// Notes that a request was refused. It must never be granted.
-    pub(crate) fn refused(&mut self, incarnation: u64, owner: Owner) {
+    pub(crate) fn refused(&mut self, incarnation: Incarnation, owner: Owner) {
         let request = (incarnation, owner);
         if self.skipped.contains(&request) {
             return;
@@ -136,14 +137,14 @@ impl Records {
     }
 
     /// Notes that a process takes back the grant of a frozen waiter. Its token must reach nobody.
-    pub(crate) fn skipped(&mut self, incarnation: u64, owner: Owner, token: u64) {
+    pub(crate) fn skipped(&mut self, incarnation: Incarnation, owner: Owner, token: u64) {
         self.skipped.insert((incarnation, owner));
         let before = self.is_sent.insert((incarnation, token), false);
         assert_eq!(before, None, "token {token} was sent and is taken back");
     }
 
     /// Notes that a process sends a grant.
-    pub(crate) fn sent(&mut self, incarnation: u64, token: u64) {
+    pub(crate) fn sent(&mut self, incarnation: Incarnation, token: u64) {
         let before = self.is_sent.insert((incarnation, token), true);
         assert_ne!(before, Some(false), "token {token} was taken back and is sent");
     }

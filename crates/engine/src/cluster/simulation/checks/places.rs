@@ -8,6 +8,7 @@
 use super::invariants::KEY_COUNT;
 use crate::cluster::simulation::world::Process;
 use crate::cluster::simulation::world::call::{describe_request, names};
+use crate::peer::ids::Incarnation;
 use std::collections::BTreeMap;
 use ticketing_lock_core::{Instant, LockTable, Owner, QueuePlace, SessionId};
 use ticketing_wire_codec::{Note, Step, decode_request};
@@ -18,7 +19,7 @@ const CHAIN_MICROSECONDS: i64 = 1_000_000;
 /// What an observer sees of a process, before or after a turn.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Moment {
-    incarnation: u64,
+    incarnation: Incarnation,
     microseconds: i64,
     knows_notes: bool,
     leads: bool,
@@ -45,7 +46,7 @@ impl Moment {
 
 #[derive(Clone, Copy, Debug)]
 struct Place {
-    incarnation: u64,
+    incarnation: Incarnation,
     earliest: i64,
     latest: i64,
 }

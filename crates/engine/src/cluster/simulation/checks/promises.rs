@@ -4,6 +4,7 @@
 use crate::cluster::node::view::{View, view, view_mut};
 use crate::cluster::node::{Exit, Node};
 use crate::cluster::simulation::world::Simulation;
+use crate::peer::ids::{GroupId, Incarnation};
 use crate::peer::message::PeerMessage;
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -14,11 +15,11 @@ use ticketing_raft_log::{Body, Message, NodeId, VoteKind, Write};
 #[derive(Default)]
 pub(crate) struct Promises {
     /// The candidate that a member has voted for, by term.
-    votes: BTreeMap<(u64, NodeId, u64), NodeId>,
+    votes: BTreeMap<(GroupId, NodeId, u64), NodeId>,
     /// The latest term in which a member has acknowledged entries, and the last of them.
-    acknowledged: BTreeMap<(u64, NodeId), (u64, u64)>,
+    acknowledged: BTreeMap<(GroupId, NodeId), (u64, u64)>,
     /// The process for which a leader has reserved a node id.
-    admitted: BTreeMap<(u64, NodeId), u64>,
+    admitted: BTreeMap<(GroupId, NodeId), Incarnation>,
     /// The clients that have connected since their cluster records addresses.
     clients: BTreeMap<SessionId, SocketAddr>,
 }
@@ -33,7 +34,7 @@ impl Promises {
     }
 
     /// Checks a message that arrives at the process `receiver`.
-    pub(crate) fn check_message(&mut self, message: &PeerMessage, receiver: u64) {
+    pub(crate) fn check_message(&mut self, message: &PeerMessage, receiver: Incarnation) {
         match *message {
             PeerMessage::Admitted { group, node, .. } => {
                 let meant = *self.admitted.entry((group, node)).or_insert(receiver);

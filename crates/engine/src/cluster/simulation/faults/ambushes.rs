@@ -6,6 +6,7 @@ use crate::cluster::node::view::View;
 use crate::cluster::simulation::timeline::tell;
 use crate::cluster::simulation::world::Simulation;
 use crate::cluster::simulation::world::event::Event;
+use crate::peer::ids::Incarnation;
 use crate::peer::message::PeerMessage;
 use ticketing_raft_log::Role;
 
@@ -58,7 +59,7 @@ impl Stage {
 /// An admission that the network holds back until the same process gets another one.
 pub(crate) struct LateAdmission {
     from: u8,
-    incarnation: u64,
+    incarnation: Incarnation,
     message: PeerMessage,
 }
 
@@ -125,7 +126,7 @@ impl Simulation {
     pub(crate) fn deliver_admission(
         &mut self,
         from: u8,
-        incarnation: u64,
+        incarnation: Incarnation,
         to: u8,
         message: PeerMessage,
     ) {

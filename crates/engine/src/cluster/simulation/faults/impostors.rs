@@ -4,12 +4,13 @@
 use crate::cluster::simulation::timeline::tell;
 use crate::cluster::simulation::world::Simulation;
 use crate::peer::hello::PeerProcess;
+use crate::peer::ids::{GroupId, Incarnation};
 use crate::peer::message::PeerMessage;
 use crate::peer::version::Version;
 use ticketing_raft_log::{Body, MemberStatus, Message, NodeId, RaftLog, Role};
 
 /// The incarnation of a second process in some slot.
-const IMPOSTOR: u64 = u64::MAX - 1;
+const IMPOSTOR: Incarnation = Incarnation(u64::MAX - 1);
 /// No slot has so many processes in one run.
 const UNUSED_GENERATION: u32 = 1_000;
 
@@ -22,14 +23,19 @@ impl Simulation {
         let known = process.view().lineages.heard().find(|node| node.slot() == other);
         let unknown = NodeId::new(UNUSED_GENERATION, other).expect("valid");
         match (choice, known) {
-            (0, _) => self.claim_leadership(slot, group ^ 1, unknown, "a member of another group"),
+            (0, _) => self.claim_leadership(
+                slot,
+                GroupId(group.0 ^ 1),
+                unknown,
+                "a member of another group",
+            ),
             (1, Some(node)) => self.claim_leadership(slot, group, node, "a copy of a member"),
             (2, _) => self.admit_again(slot, other),
             _ => self.ask_for_taken_slot(other),
         }
     }
 
-    fn claim_leadership(&mut self, slot: u8, group: u64, from: NodeId, sender: &str) {
+    fn claim_leadership(&mut self, slot: u8, group: GroupId, from: NodeId, sender: &str) {
         tell!(self, Fault, "{sender} tells slot {slot} that it leads as {from}");
         let own = self.running(slot).expect("runs").incarnation;
         self.with(slot, own, |process, now| {

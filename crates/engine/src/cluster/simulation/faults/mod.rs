@@ -13,6 +13,7 @@ use crate::cluster::disk::Side;
 use crate::cluster::simulation::timeline::{Seconds, tell};
 use crate::cluster::simulation::world::event::Event;
 use crate::cluster::simulation::world::{Process, Simulation};
+use crate::peer::ids::Incarnation;
 use crate::peer::message::{EpochStart, FreshStatus, PeerMessage, PeerStatus};
 use ticketing_raft_log::{Membership, SnapshotOutcome};
 use ticketing_test_models::network::LinkState;
@@ -22,7 +23,7 @@ pub(crate) const STOP_POLL_MICROSECONDS: u64 = 250_000;
 /// Longest time until a crashed node is started again.
 const DOWN_MICROSECONDS_MAX: u64 = 3_000_000;
 /// The incarnation of a process that was started with the wrong slot.
-pub(crate) const MISCONFIGURED: u64 = u64::MAX;
+pub(crate) const MISCONFIGURED: Incarnation = Incarnation(u64::MAX);
 
 impl Simulation {
     /// Runs with random faults. The first one comes after `first` microseconds.
@@ -204,7 +205,7 @@ impl Simulation {
             1 => vec![
                 fresh,
                 PeerMessage::Prepare {
-                    round: MISCONFIGURED,
+                    round: MISCONFIGURED.0,
                     incarnations,
                     epoch_start: EpochStart::default(),
                 },
@@ -231,14 +232,14 @@ impl Simulation {
     }
 
     /// Starts a planned stop of the slot's process and returns its incarnation.
-    pub(crate) fn begin_hand_over(&mut self, slot: u8) -> u64 {
+    pub(crate) fn begin_hand_over(&mut self, slot: u8) -> Incarnation {
         tell!(self, Operator, "asks slot {slot} to stop gracefully");
         let incarnation = self.slots[usize::from(slot)].as_ref().expect("lives").incarnation;
         self.with(slot, incarnation, |process, now| process.engine.begin_hand_over(now));
         incarnation
     }
 
-    pub(crate) fn continue_stop(&mut self, slot: u8, incarnation: u64) {
+    pub(crate) fn continue_stop(&mut self, slot: u8, incarnation: Incarnation) {
         let now = self.world.now;
         let Some(process) = self.process(slot, incarnation) else { return };
         let is_handed_over = process.engine.is_handed_over(process.local(now));

@@ -8,6 +8,7 @@ use crate::cluster::health::drain_request::DrainOutcome;
 use crate::cluster::simulation::timeline::tell;
 use crate::cluster::simulation::world::Simulation;
 use crate::cluster::simulation::world::event::Event;
+use crate::peer::ids::{GroupId, Incarnation};
 use crate::peer::message::DrainOrder;
 use std::time::Duration;
 
@@ -20,7 +21,7 @@ const PATIENCE_MICROSECONDS_MAX: u64 = 1_500_000;
 #[derive(Clone, Copy)]
 struct Command {
     slot: u8,
-    incarnation: u64,
+    incarnation: Incarnation,
     is_on: bool,
     /// In how many steps the node or the leader is cut off.
     steps_to_cut: Option<u64>,
@@ -30,9 +31,9 @@ struct Command {
 struct Operator {
     command: Option<Command>,
     /// The last confirmed order and its group, unless an opposite command has ended in doubt since.
-    confirmed: Option<(u64, DrainOrder)>,
+    confirmed: Option<(GroupId, DrainOrder)>,
     /// The processes that have been seen to follow it.
-    witnesses: Vec<u64>,
+    witnesses: Vec<Incarnation>,
 }
 
 impl Simulation {

@@ -3,6 +3,7 @@
 
 use crate::cluster::simulation::world::event::Event;
 use crate::cluster::simulation::world::{Process, Simulation};
+use crate::peer::ids::Incarnation;
 use crate::requests::{Outgoing, Turn};
 use ticketing_lock_core::{Instant, SessionId};
 
@@ -53,7 +54,7 @@ impl Simulation {
     pub(crate) fn severed_request(
         &mut self,
         slot: u8,
-        incarnation: u64,
+        incarnation: Incarnation,
         session: SessionId,
         bytes: &[u8],
     ) {
@@ -72,7 +73,7 @@ impl Simulation {
     }
 
     /// The server notices the end of the connection.
-    pub(crate) fn notice(&mut self, slot: u8, incarnation: u64, session: SessionId) {
+    pub(crate) fn notice(&mut self, slot: u8, incarnation: Incarnation, session: SessionId) {
         self.with(slot, incarnation, |process, now| {
             if process.severed.remove(&session).is_some() {
                 process.engine.close(session, &Outgoing::default(), now);

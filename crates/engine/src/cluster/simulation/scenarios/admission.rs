@@ -4,6 +4,7 @@ use crate::cluster::node::view::send_admitted;
 use crate::cluster::simulation::faults::MISCONFIGURED;
 use crate::cluster::simulation::world::Simulation;
 use crate::peer::hello::PeerProcess;
+use crate::peer::ids::Incarnation;
 use crate::peer::message::{EpochStart, FreshStatus, PeerMessage, PeerStatus};
 use crate::peer::version::Version;
 use ticketing_raft_log::NodeId;
@@ -51,7 +52,7 @@ impl Simulation {
         log.is_some_and(|log| log.membership().is_voter(log.id()))
     }
 
-    fn is_admitted(&self, leader: u8, incarnation: u64) -> bool {
+    fn is_admitted(&self, leader: u8, incarnation: Incarnation) -> bool {
         let process = self.slots[usize::from(leader)].as_ref().expect("leads");
         let leadership = process.view().leadership;
         leadership.is_some_and(|leadership| leadership.admissions().node_of(incarnation).is_some())
@@ -59,7 +60,7 @@ impl Simulation {
 }
 
 /// A process of the current version.
-fn current(incarnation: u64) -> PeerProcess {
+fn current(incarnation: Incarnation) -> PeerProcess {
     PeerProcess { incarnation, version: Version::NEWEST }
 }
 
@@ -118,7 +119,7 @@ fn a_misconfigured_process_does_not_prevent_bootstrap() {
         ..FreshStatus::default()
     }));
     let prepare = PeerMessage::Prepare {
-        round: MISCONFIGURED,
+        round: MISCONFIGURED.0,
         incarnations: vec![MISCONFIGURED; 3],
         epoch_start: EpochStart::default(),
     };

@@ -5,11 +5,12 @@ use crate::cluster::membership::lineage::Lineages;
 use crate::cluster::simulation::world::Simulation;
 use crate::cluster::simulation::world::caller::{Caller, release};
 use crate::limits::KEY_COUNT_ALWAYS;
+use crate::peer::ids::Incarnation;
 use crate::peer::message::{MemberReport, PeerMessage};
 use crate::requests::tests::acquire;
 use ticketing_wire_codec::Reply;
 
-const COPY_INCARNATION: u64 = u64::MAX - 2;
+const COPY_INCARNATION: Incarnation = Incarnation(u64::MAX - 2);
 const REPORT_PAUSE_MICROSECONDS: u64 = 100_000;
 /// Enough reports to outlast a replacement.
 const REPORT_COUNT: usize = 100;
@@ -35,7 +36,7 @@ impl Copied {
     }
 
     /// The slots and incarnations of the two other nodes.
-    fn others(&self) -> [(u8, u64); 2] {
+    fn others(&self) -> [(u8, Incarnation); 2] {
         [1, 2].map(|distance| {
             let slot = (self.slot + distance) % 3;
             (slot, self.simulation.running(slot).expect("runs").incarnation)

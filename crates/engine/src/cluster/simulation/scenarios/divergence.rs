@@ -3,6 +3,7 @@
 use crate::cluster::node::Exit;
 use crate::cluster::simulation::timeline::tell;
 use crate::cluster::simulation::world::Simulation;
+use crate::peer::ids::Incarnation;
 use ticketing_lock_core::{Command, Owner, SessionId};
 
 /// Time until all nodes know a leader.
@@ -29,7 +30,7 @@ impl Simulation {
         member.is_some_and(|member| self.corrupted.contains(&member))
     }
 
-    fn incarnations(&self) -> Vec<u64> {
+    fn incarnations(&self) -> Vec<Incarnation> {
         self.slots.iter().flatten().map(|process| process.incarnation).collect()
     }
 

@@ -5,6 +5,7 @@ use crate::cluster::disk::simulated::Directory;
 use crate::cluster::disk::{SavedMember, Sizes};
 use crate::cluster::simulation::world::Simulation;
 use crate::cluster::simulation::world::directories::START_MICROSECONDS;
+use crate::peer::ids::GroupId;
 use crate::peer::message::EpochStart;
 use crate::peer::version::Version;
 use ticketing_lock_core::Instant;
@@ -44,7 +45,10 @@ fn a_snapshot_for_the_disk_waits_for_the_one_for_a_peer() {
     assert!(simulation.run_until(|it| it.log_of(leader).has_snapshot_for_peer()));
     let (node, now) = (simulation.log_of(leader).id(), Instant::from_nanos(0));
     let mut journal = Journal::new(leader, Version::NEWEST, Sizes::USUAL, 0);
-    journal.bootstrap(SavedMember { group: 1, node, epoch_start: EpochStart::default() }, now);
+    journal.bootstrap(
+        SavedMember { group: GroupId(1), node, epoch_start: EpochStart::default() },
+        now,
+    );
     let mut exports = |simulation: &mut Simulation| {
         let member = simulation.slots[usize::from(leader)].as_mut().expect("leads").member_mut();
         (0..4).for_each(|_| journal.tick(Some(member), now));

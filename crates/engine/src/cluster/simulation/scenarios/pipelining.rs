@@ -4,6 +4,7 @@
 use crate::cluster::leader::leadership::Leadership;
 use crate::cluster::simulation::world::Simulation;
 use crate::cluster::simulation::world::event::Event;
+use crate::peer::ids::Incarnation;
 use crate::requests::{Outgoing, Turn};
 use std::collections::BTreeMap;
 use ticketing_lock_core::SessionId;
@@ -25,7 +26,7 @@ type Names = Vec<Vec<u8>>;
 
 struct Connection {
     slot: u8,
-    incarnation: u64,
+    incarnation: Incarnation,
     session: SessionId,
     is_stalled: bool,
     reuses_ids: bool,
@@ -58,7 +59,7 @@ impl PipelinedClients {
     }
 
     /// The current leader, to which most connections go.
-    fn leader(&self) -> Option<(u8, u64)> {
+    fn leader(&self) -> Option<(u8, Incarnation)> {
         let slot = self.simulation.leader()?;
         let process = self.simulation.slots[usize::from(slot)].as_ref()?;
         Some((slot, process.incarnation))
@@ -189,7 +190,7 @@ impl PipelinedClients {
     }
 
     /// The unanswered requests of every connection to this process.
-    fn unanswered(&self, incarnation: u64) -> Vec<&BTreeMap<u64, u32>> {
+    fn unanswered(&self, incarnation: Incarnation) -> Vec<&BTreeMap<u64, u32>> {
         let of_process = |connection: &&Connection| connection.incarnation == incarnation;
         let connections = self.connections.iter().flatten().filter(of_process);
         let waits = |open: &&BTreeMap<u64, u32>| open.values().any(|count| *count > 0);

@@ -3,6 +3,7 @@
 use crate::cluster::leader::hand_over::Stage;
 use crate::cluster::simulation::world::{PROPOSE_MICROSECONDS_MAX, Simulation};
 use crate::limits::{ENTRIES_IN_FLIGHT_MAX, HAND_OVER_TIME_MAX};
+use crate::peer::ids::Incarnation;
 use crate::peer::message::PeerMessage;
 use crate::requests::{Outgoing, Turn};
 use ticketing_lock_core::{Instant, SessionId};
@@ -140,7 +141,12 @@ fn requests_that_arrive_together_share_one_entry() {
     for (number, key) in [(1, "a"), (2, "b"), (3, "c")] {
         assert_eq!(fixture.turn(&acquire(number, key, 0)), []);
         // Also if messages come between them. This one has no effect: its process has no link.
-        fixture.simulation.deliver(peer, u64::MAX, (fixture.leader, leader), PeerMessage::Join);
+        fixture.simulation.deliver(
+            peer,
+            Incarnation(u64::MAX),
+            (fixture.leader, leader),
+            PeerMessage::Join,
+        );
     }
     assert_eq!(fixture.wait().len(), 3);
     assert_eq!(applied(&fixture), Some(before + 1));

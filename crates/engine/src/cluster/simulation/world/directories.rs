@@ -6,6 +6,7 @@ use super::{Process, Simulation};
 use crate::cluster::disk::simulated::{Directory, Faults, SimulatedFiles};
 use crate::cluster::disk::{Job, Sizes, Store};
 use crate::cluster::simulation::timeline::tell;
+use crate::peer::ids::Incarnation;
 
 /// Time until all nodes know a leader.
 pub(crate) const START_MICROSECONDS: u64 = 4_000_000;
@@ -131,7 +132,7 @@ impl Simulation {
         self.job_count += 1;
     }
 
-    pub(crate) fn finish_job(&mut self, slot: u8, incarnation: u64) {
+    pub(crate) fn finish_job(&mut self, slot: u8, incarnation: Incarnation) {
         self.with(slot, incarnation, |process, now| {
             let writer = process.writer.as_mut().expect("has opened its directory");
             let job = writer.job.take().expect("was started");

@@ -1,6 +1,7 @@
 //! What happens in virtual time.
 
 use crate::cluster::simulation::faults::ambushes::Stage;
+use crate::peer::ids::{GroupId, Incarnation};
 use ticketing_lock_core::SessionId;
 use ticketing_raft_log::{Message, NodeId, SnapshotOutcome};
 
@@ -8,12 +9,12 @@ use ticketing_raft_log::{Message, NodeId, SnapshotOutcome};
 pub(crate) enum Event {
     Timer {
         slot: u8,
-        incarnation: u64,
+        incarnation: Incarnation,
     },
     /// The task that proposes entries gets its turn.
     Propose {
         slot: u8,
-        incarnation: u64,
+        incarnation: Incarnation,
     },
     Client {
         client: usize,
@@ -21,7 +22,7 @@ pub(crate) enum Event {
     /// Request bytes on a client's connection.
     Request {
         slot: u8,
-        incarnation: u64,
+        incarnation: Incarnation,
         client: usize,
         session: SessionId,
         bytes: Vec<u8>,
@@ -29,7 +30,7 @@ pub(crate) enum Event {
     /// Reply bytes on a client's connection.
     Replies {
         slot: u8,
-        incarnation: u64,
+        incarnation: Incarnation,
         client: usize,
         session: SessionId,
         bytes: Vec<u8>,
@@ -37,28 +38,28 @@ pub(crate) enum Event {
     Frames {
         epoch: u64,
         from: u8,
-        incarnation: u64,
+        incarnation: Incarnation,
         to: u8,
         bytes: Vec<u8>,
     },
     Snapshot {
         epoch: u64,
         from: u8,
-        incarnation: u64,
-        group: u64,
+        incarnation: Incarnation,
+        group: GroupId,
         message: Box<Message>,
     },
     SnapshotEnd {
         slot: u8,
-        incarnation: u64,
+        incarnation: Incarnation,
         to: NodeId,
         outcome: SnapshotOutcome,
     },
     PeerClosed {
         slot: u8,
-        incarnation: u64,
+        incarnation: Incarnation,
         peer: u8,
-        peer_incarnation: u64,
+        peer_incarnation: Incarnation,
     },
     Connect {
         slot: u8,
@@ -81,12 +82,12 @@ pub(crate) enum Event {
     /// The server notices that a client has closed its connection.
     Notice {
         slot: u8,
-        incarnation: u64,
+        incarnation: Incarnation,
         session: SessionId,
     },
     Resume {
         slot: u8,
-        incarnation: u64,
+        incarnation: Incarnation,
     },
     Heal {
         from: u8,
@@ -95,7 +96,7 @@ pub(crate) enum Event {
     /// The disk has done its job.
     Written {
         slot: u8,
-        incarnation: u64,
+        incarnation: Incarnation,
     },
     /// The faults of a disk end.
     Mend {
@@ -104,7 +105,7 @@ pub(crate) enum Event {
     /// Checks whether a stopping process can end.
     Stop {
         slot: u8,
-        incarnation: u64,
+        incarnation: Incarnation,
     },
     /// A node is started again.
     Start {
@@ -114,7 +115,7 @@ pub(crate) enum Event {
 
 impl Event {
     /// The process that handles the event.
-    pub(crate) fn target_process(&self) -> Option<(u8, u64)> {
+    pub(crate) fn target_process(&self) -> Option<(u8, Incarnation)> {
         match self {
             Self::Timer { slot, incarnation }
             | Self::Propose { slot, incarnation }

@@ -6,13 +6,14 @@ use crate::cluster::membership::member::Member;
 use crate::cluster::node::Node;
 use crate::cluster::node::view::{View, ViewMut, view, view_mut};
 use crate::cluster::simulation::faults::ambushes::{LateAdmission, Stage};
+use crate::peer::ids::Incarnation;
 use crate::requests::Engine;
 use std::collections::BTreeMap;
 use ticketing_lock_core::{Instant, SessionId};
 
 /// The process in a slot.
 pub(crate) struct Process {
-    pub(crate) incarnation: u64,
+    pub(crate) incarnation: Incarnation,
     pub(crate) engine: Engine<Node>,
     pub(crate) started_at: u64,
     /// The speed of its clock in percent.

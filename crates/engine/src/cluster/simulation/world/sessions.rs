@@ -7,6 +7,7 @@ use crate::cluster::simulation::checks::invariants::Arrival;
 use crate::cluster::simulation::checks::places::Moment;
 use crate::cluster::simulation::faults::severed::NOTICE_MICROSECONDS_MAX;
 use crate::cluster::simulation::timeline::{Seconds, tell};
+use crate::peer::ids::Incarnation;
 use crate::requests::{Backlog, EndReason, Outgoing, Turn};
 use ticketing_lock_core::{Owner, SessionId};
 use ticketing_wire_codec::{Reply, ReplyRules, Step, decode_reply};
@@ -16,7 +17,7 @@ impl Simulation {
     pub(crate) fn is_connected(
         &mut self,
         slot: u8,
-        incarnation: u64,
+        incarnation: Incarnation,
         client: usize,
         session: SessionId,
     ) -> bool {
@@ -88,7 +89,7 @@ impl Simulation {
     pub(crate) fn request(
         &mut self,
         slot: u8,
-        incarnation: u64,
+        incarnation: Incarnation,
         client: usize,
         session: SessionId,
         bytes: &[u8],
@@ -125,7 +126,12 @@ impl Simulation {
         self.reply(slot, incarnation, client, session, out);
     }
 
-    pub(crate) fn record_replies(&mut self, incarnation: u64, session: SessionId, replies: &[u8]) {
+    pub(crate) fn record_replies(
+        &mut self,
+        incarnation: Incarnation,
+        session: SessionId,
+        replies: &[u8],
+    ) {
         let rules = ReplyRules::Cluster { voter_count: self.slots.len() as u8 };
         let mut rest = replies;
         while let Ok(Step::Complete { value, size }) = decode_reply(rest, rules) {
@@ -188,7 +194,7 @@ impl Simulation {
     }
 
     /// Closes a client's connection before the socket has taken these replies.
-    fn close(&mut self, slot: u8, incarnation: u64, client: usize, outgoing: &Outgoing) {
+    fn close(&mut self, slot: u8, incarnation: Incarnation, client: usize, outgoing: &Outgoing) {
         let mut was_open = false;
         self.with(slot, incarnation, |process, now| {
             process.stalled.remove(&client);
@@ -207,7 +213,7 @@ impl Simulation {
     fn reply(
         &mut self,
         slot: u8,
-        incarnation: u64,
+        incarnation: Incarnation,
         client: usize,
         session: SessionId,
         bytes: Vec<u8>,

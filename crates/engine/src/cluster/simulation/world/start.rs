@@ -10,6 +10,7 @@ use crate::cluster::membership::slot_history::BootstrapSettings;
 use crate::cluster::node::view::{view, view_mut};
 use crate::cluster::node::{Node, NodeSettings};
 use crate::cluster::simulation::timeline::tell;
+use crate::peer::ids::Incarnation;
 use crate::peer::version::Version;
 use crate::requests::Engine;
 use std::collections::BTreeMap;
@@ -38,7 +39,7 @@ impl Simulation {
         let bootstrap = BootstrapSettings {
             slot,
             slot_count: self.slots.len() as u8,
-            incarnation: self.incarnations,
+            incarnation: Incarnation(self.incarnations),
             bootstrap_until: Instant::from_nanos(
                 self.window.saturating_sub(self.world.now) * 1_000,
             ),
@@ -98,7 +99,7 @@ impl Simulation {
             table: node.table,
             hash_seed: node.hash_seed,
             seed: node.seed,
-            log_id: blake3::hash(&incarnation.to_be_bytes()).into(),
+            log_id: blake3::hash(&incarnation.0.to_be_bytes()).into(),
             sizes: disk.sizes,
             token_floor_min: 0,
             memory_left: &|| usize::MAX,

@@ -3,6 +3,7 @@
 
 use super::Simulation;
 use crate::peer::convert::snapshot_head;
+use crate::peer::ids::GroupId;
 use prost::Message as _;
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::io::{self, Write};
@@ -17,7 +18,7 @@ impl Trace {
         output.hash(&mut self.0);
     }
 
-    pub(crate) fn add_snapshot(&mut self, group: u64, message: &Message) {
+    pub(crate) fn add_snapshot(&mut self, group: GroupId, message: &Message) {
         let Body::Snapshot { meta, data } = &message.body else { panic!("not a snapshot") };
         let head = snapshot_head(group, message, meta, data.len() as u64);
         self.add((head.encode_to_vec(), data));
