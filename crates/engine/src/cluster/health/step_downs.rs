@@ -17,7 +17,6 @@ pub enum Reason {
 pub struct StepDowns {
     pub unreachable_count: u64,
     pub slow_count: u64,
-    pub last: Option<Reason>,
 }
 
 impl StepDowns {
@@ -26,7 +25,6 @@ impl StepDowns {
             Reason::Unreachable => self.unreachable_count += 1,
             Reason::Slow { .. } => self.slow_count += 1,
         }
-        self.last = Some(reason);
     }
 }
 

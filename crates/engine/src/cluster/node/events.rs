@@ -57,21 +57,22 @@ pub enum Exit {
     /// A majority of the nodes have restarted without their logs, and this member must discard its
     /// own so that they can all bootstrap a new epoch. Only happens before protocol version 5.
     Over,
-    /// The cluster has given this node's slot to another process while this one was running.
+    /// The cluster has given this node's slot to another process while this one was running. If
+    /// this one is a learner, the other may be the slot's voter, which has come back.
     Replaced,
     /// The log from which this process resumed lacks entries that its member had acknowledged.
     MissingEntries,
-    /// The cluster has refused the member that this process resumed. Since the state directory was
-    /// written, that member has been removed, or has restarted from a newer copy. A peer's refusal
-    /// doesn't say which.
+    /// The cluster has refused or removed the member that this process resumed, before the process
+    /// had caught up. The member is no longer in the cluster, or another process has resumed it
+    /// from a copy of the state directory. A peer's refusal doesn't say which.
     Outdated,
     /// The node in the given slot belongs to another bootstrap, which takes precedence over this
     /// node's.
     Superseded(u8),
 }
 
-/// The events that the caller has yet to take. A full queue drops its oldest event, so the caller
-/// always ends up knowing the current state.
+/// The events that the caller has yet to take. A full queue drops its oldest event. That may be the
+/// last one of its kind, so after [`NodeEvent::Dropped`] only the status has the current state.
 #[derive(Debug, Default)]
 pub(super) struct Events {
     queue: VecDeque<NodeEvent>,

@@ -71,6 +71,8 @@ pub(crate) struct Shared {
     pub(crate) proposals: tokio::sync::Notify,
     /// Notified when there are snapshots to send.
     pub(crate) snapshots_ready: tokio::sync::Notify,
+    /// Notified when a cluster node or durable server has events to log.
+    pub(crate) events: tokio::sync::Notify,
     /// Notified when a cluster node has to exit.
     pub(crate) exit: tokio::sync::Notify,
     /// Read-locked while keys or waiters are listed for an operator. This keeps the lock table from
@@ -140,6 +142,7 @@ impl Shared {
             peers: Default::default(),
             proposals: tokio::sync::Notify::new(),
             snapshots_ready: tokio::sync::Notify::new(),
+            events: tokio::sync::Notify::new(),
             exit: tokio::sync::Notify::new(),
             table_layout: tokio::sync::RwLock::new(()),
         }
@@ -433,6 +436,9 @@ impl Shared {
             }
             if engine.has_snapshots() {
                 self.snapshots_ready.notify_one();
+            }
+            if engine.has_events() {
+                self.events.notify_one();
             }
             if engine.exit().is_some() {
                 self.exit.notify_one();

@@ -4,6 +4,8 @@ mod changes;
 mod commands;
 mod disk;
 mod endings;
+mod events;
+mod exits;
 mod foreign;
 mod holds;
 mod http;
