@@ -30,15 +30,15 @@ touch "$copied/hall/__init__.py"
 block payments 'The refund job' python >"$copied/hall/refunds.py"
 
 if [ "${1:-}" = --benchmark ]; then
-  python conformance/documents/busy_key_benchmark.py
+  python tests/handbook/busy_key_benchmark.py
   exit
 fi
-sources=("$copied/sale.py" "$copied/hall/refunds.py" conformance/documents/busy_key*.py)
+sources=("$copied/sale.py" "$copied/hall/refunds.py" tests/handbook/busy_key*.py)
 ruff check --no-cache --select ASYNC,B,E,F,I,N,PERF,RET,SIM,UP,W --line-length 100 --target-version py311 "${sources[@]}"
 ruff format --no-cache --diff --line-length 100 "${sources[@]}"
 # The tests mostly wait, so the type checker runs beside them.
-mypy --config-file conformance/documents/busy_key_mypy.ini "${sources[@]}" &
+mypy --config-file tests/handbook/busy_key_mypy.ini "${sources[@]}" &
 status=0
-python conformance/documents/busy_key.py || status=$?
+python tests/handbook/busy_key.py || status=$?
 wait $!
 exit "$status"

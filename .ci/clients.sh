@@ -3,7 +3,7 @@
 set -euo pipefail
 cd "$(dirname "$0")/.."
 export MAVEN_OPTS='-XX:TieredStopAtLevel=1 -XX:+UseSerialGC'
-read -r oldest _ <conformance/compatibility/releases.txt
+read -r oldest _ <tests/compatibility/releases.txt
 previous=$(.ci/lib/xtask chaos --print-released "$oldest" | tail -n 1)
 
 python3 -B conformance/tests/faulty_clients.py .ci/lib/xtask conformance

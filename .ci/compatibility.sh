@@ -7,12 +7,12 @@ cd "$(dirname "$0")/.."
 . .ci/lib/programs.sh
 tools="${CI_TOOLS:-$PWD/target/ci-tools}/python/bin"
 
-"$tools/ruff" check --no-cache conformance/compatibility
-"$tools/ruff" format --no-cache --check conformance/compatibility
-MYPYPATH=clients/python/src "$tools/mypy" --strict --cache-dir=/dev/null conformance/compatibility
-python3 -B conformance/compatibility/releases.py
-python3 -B conformance/compatibility/test_releases.py
-conformance/compatibility/api.sh
+"$tools/ruff" check --no-cache tests/compatibility
+"$tools/ruff" format --no-cache --check tests/compatibility
+MYPYPATH=clients/python/src "$tools/mypy" --strict --cache-dir=/dev/null tests/compatibility
+python3 -B tests/compatibility/releases.py
+python3 -B tests/compatibility/test_releases.py
+tests/compatibility/api.sh
 # A page that has only functions is just compiled, as a documentation test.
-mapfile -t pages < <(grep --files-with-matches '^<!-- run' conformance/compatibility/examples/*.md)
+mapfile -t pages < <(grep --files-with-matches '^<!-- run' tests/compatibility/examples/*.md)
 CONFORMANCE_SERVER="$PROGRAMS/ticketing-server" clients/scripts/run_examples.py . "${pages[@]}"

@@ -23,7 +23,7 @@ client="$copy/clients/csharp"
 
 "$client/scripts/test.sh"
 IS_BUILT=1 "$client/scripts/public-api.sh"
-releases=$(cut -d ' ' -f 1 conformance/compatibility/releases.txt)
+releases=$(cut -d ' ' -f 1 tests/compatibility/releases.txt)
 for release in $releases; do
   "$client/scripts/run-program.sh" clients/csharp/released/CompiledProgram.cs "$release"
 done

@@ -8,10 +8,10 @@ cd "$(dirname "$0")/.."
 . .ci/lib/programs.sh
 
 python="${CI_TOOLS:-$PWD/target/ci-tools}/handbook/bin/python"
-"$python" conformance/documents/fencing.py
-PYTHONPATH=clients/python/src "$PROGRAMS/ticketing-server" dev -- "$python" conformance/documents/frameworks.py
-PATH="$PROGRAMS:$PATH" PYTHONPATH=clients/python/src python3 -B conformance/documents/operating.py
-PATH="$PROGRAMS:$PATH" PYTHONPATH=clients/python/src python3 -B conformance/documents/changing.py
-PATH="$PROGRAMS:$PATH:/usr/sbin" PYTHONPATH=clients/python/src python3 -B conformance/documents/inspecting.py
-PATH="$PROGRAMS:$PATH:/usr/sbin" PYTHONPATH=clients/python/src unshare --net "$python" -B conformance/documents/compose.py
+"$python" tests/handbook/fencing.py
+PYTHONPATH=clients/python/src "$PROGRAMS/ticketing-server" dev -- "$python" tests/handbook/frameworks.py
+PATH="$PROGRAMS:$PATH" PYTHONPATH=clients/python/src python3 -B tests/handbook/operating.py
+PATH="$PROGRAMS:$PATH" PYTHONPATH=clients/python/src python3 -B tests/handbook/changing.py
+PATH="$PROGRAMS:$PATH:/usr/sbin" PYTHONPATH=clients/python/src python3 -B tests/handbook/inspecting.py
+PATH="$PROGRAMS:$PATH:/usr/sbin" PYTHONPATH=clients/python/src unshare --net "$python" -B tests/handbook/compose.py
 .ci/lib/xtask docs --run

@@ -5,7 +5,7 @@ cd "$(dirname "$0")/.."
 .ci/install/histories.sh
 tools="${CI_TOOLS:-$PWD/target/ci-tools}"
 
-cd conformance/histories
+cd tests/histories
 unformatted=$("$(go env GOROOT)/bin/gofmt" -l .)
 [ -z "$unformatted" ] || { echo "gofmt: $unformatted"; exit 1; }
 go vet .

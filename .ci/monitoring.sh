@@ -9,4 +9,4 @@ PATH="${CI_TOOLS:-$PWD/target/ci-tools}/prometheus/usr/bin:$PROGRAMS:$PATH"
 
 promtool check rules --lint-fatal packaging/monitoring/alerts.yml
 promtool test rules packaging/monitoring/alerts.test.yml
-PYTHONPATH=clients/python/src python3 -B conformance/documents/monitoring.py
+PYTHONPATH=clients/python/src python3 -B tests/handbook/monitoring.py

@@ -12,5 +12,5 @@ status=0
 .ci/lib/readme test || status=1
 cargo fmt --all --check || status=1
 cargo clippy --workspace --all-targets --locked --quiet -- -D warnings || status=1
-conformance/compatibility/api.sh || status=1
+tests/compatibility/api.sh || status=1
 exit $status

@@ -15,12 +15,12 @@ trap 'rm -rf "$copied"' EXIT
 for file in client.py driver.py; do
   "$PROGRAMS/ticketing-conformance" program docs/src/write-a-client.md "$file" >"$copied/$file"
 done
-sources=("$copied" conformance/documents/own_client*.py)
+sources=("$copied" tests/handbook/own_client*.py)
 "$tools/ruff" check --no-cache --select B,E,F,I,N,PERF,RET,SIM,UP,W --line-length 100 "${sources[@]}"
 "$tools/ruff" format --no-cache --diff --line-length 100 "${sources[@]}"
 "$tools/mypy" --strict --cache-dir=/dev/null "$copied"
 
-PYTHONPATH="$copied" "$PROGRAMS/ticketing-server" dev --long-holds -- python3 -B conformance/documents/own_client_rules.py
+PYTHONPATH="$copied" "$PROGRAMS/ticketing-server" dev --long-holds -- python3 -B tests/handbook/own_client_rules.py
 # Outside the clone, rustup could choose another toolchain, which would build everything again.
 toolchain=$(rustup show active-toolchain)
-RUSTUP_TOOLCHAIN=${toolchain%% *} python3 -B conformance/documents/own_client.py "$copied"
+RUSTUP_TOOLCHAIN=${toolchain%% *} python3 -B tests/handbook/own_client.py "$copied"

@@ -22,7 +22,7 @@ if [ -z "${CROSS:-}" ]; then
   .ci/lib/cross "$CROSS" "$@"
 fi
 export PYTHONDONTWRITEBYTECODE=1
-tests=conformance/platforms
+tests=tests/platforms
 
 macos() {
   for program in ticketing ticketing-server; do

@@ -6,7 +6,7 @@ cd "$(dirname "$0")/.."
 .ci/install/promises.sh
 export PATH="${CI_TOOLS:-$PWD/target/ci-tools}/python/bin:$PROGRAMS:$PATH"
 imports="$PWD/clients/python/src:$PWD/clients/python/tests"
-cd conformance/promises
+cd tests/promises
 
 # The `javascript` check lints the player for redlock.
 ruff check --no-cache

@@ -10,4 +10,4 @@ cd "$(dirname "$0")/.."
 
 # No user, file or process of the test outlives these namespaces. The shell stays, to reap the servers.
 PATH="$PROGRAMS:$PATH:/usr/sbin" PYTHONPATH=clients/python/src unshare --net --uts --pid --mount-proc --kill-child \
-  sh -c 'python3 -B conformance/documents/runbooks.py "$@"; exit' sh "$@"
+  sh -c 'python3 -B tests/handbook/runbooks.py "$@"; exit' sh "$@"

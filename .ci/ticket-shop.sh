@@ -8,8 +8,8 @@ cd "$(dirname "$0")/.."
 export PATH="${CI_TOOLS:-$PWD/target/ci-tools}/ticket-shop/bin:$PROGRAMS:$PATH"
 
 ruff check --select B,E,F,I,N,PERF,RET,SIM,UP,W --ignore N815 --line-length 100 \
-  --config 'src = ["examples/ticket-shop"]' examples conformance/documents conformance/platforms conformance/tests
-ruff format --check --line-length 100 examples conformance/documents conformance/platforms conformance/tests
-PYTHONPATH=clients/python/src ticketing-server dev -- python3 -B conformance/documents/refunds.py
-python3 -B conformance/documents/buyer_retries.py
-python3 conformance/documents/tutorial.py
+  --config 'src = ["examples/ticket-shop"]' examples tests/handbook tests/platforms conformance/tests
+ruff format --check --line-length 100 examples tests/handbook tests/platforms conformance/tests
+PYTHONPATH=clients/python/src ticketing-server dev -- python3 -B tests/handbook/refunds.py
+python3 -B tests/handbook/buyer_retries.py
+python3 tests/handbook/tutorial.py

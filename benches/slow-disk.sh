@@ -8,7 +8,7 @@ cd "$(dirname "$0")/.."
 
 home=$(mktemp --directory)
 trap 'rm -rf "$home"' EXIT
-cc -shared -fPIC -O1 conformance/power-cut/power_cut.c -o "$home/disk.so"
+cc -shared -fPIC -O1 tests/power-cut/power_cut.c -o "$home/disk.so"
 cargo build --quiet --release --package ticketing-server --package ticketing-benches
 programs=$(realpath "${CARGO_TARGET_DIR:-target}/release")
 

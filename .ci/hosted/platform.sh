@@ -6,5 +6,5 @@ cd "$(dirname "$0")/../.."
 cargo build --locked --package ticketing-server --package ticketing-cli
 cargo test --locked --package ticketing-server --test server sockets::
 cargo test --locked --package ticketing-server --test server beyond_the_linger_limit -- --ignored
-PROGRAMS=target/debug PYTHONPATH=clients/python/src python conformance/platforms/test_programs.py
+PROGRAMS=target/debug PYTHONPATH=clients/python/src python tests/platforms/test_programs.py
 PATH="$PWD/target/debug:$PATH" go -C clients/go/ticketingtest test -count=1 -v

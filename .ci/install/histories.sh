@@ -10,4 +10,4 @@ debian clang-format clang-tidy gcc
 program python3 python3
 pypi histories ruff==0.14.0
 # Fills Go's caches, so that a chaos run only has to link the checker.
-go -C conformance/histories build -o "$CI_TOOLS/histories/checker"
+go -C tests/histories build -o "$CI_TOOLS/histories/checker"

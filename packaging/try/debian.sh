@@ -34,7 +34,7 @@ serves "$user" "$root/usr/bin/ticketing" \
   chroot --userspec=ticketing:ticketing "$root" ticketing-server --listen 127.0.0.1:0 --state-dir /var/lib/ticketing
 
 # The service runs under a stand-in for systemd, and has granted a lock.
-install "$checkout/conformance/documents/systemctl.sh" "$root/usr/local/sbin/systemctl"
+install "$checkout/tests/handbook/systemctl.sh" "$root/usr/local/sbin/systemctl"
 ln --symbolic /usr/lib/systemd/system/ticketing-server.service "$root/etc"
 mkdir --parents "$root/run/systemd/system"
 rm --force "$root/usr/sbin/policy-rc.d"

@@ -1,4 +1,4 @@
-//! `cargo xtask chaos`: builds and runs `conformance/chaos`, the tests of processes under faults.
+//! `cargo xtask chaos`: builds and runs `tests/chaos`, the tests of processes under faults.
 
 use crate::TaskResult;
 use crate::process::{package, read, run_package};

@@ -1,4 +1,4 @@
-"""A faulty network between a client and a real server. conformance/promises uses it too."""
+"""A faulty network between a client and a real server. tests/promises uses it too."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-//! The commits of the releases and their state directories, from `conformance/compatibility`.
+//! The commits of the releases and their state directories, from `tests/compatibility`.
 //!
 //! A release has a constant here only if tests must treat it differently from the one before.
 
@@ -7,9 +7,8 @@ use std::fs::File;
 use std::io;
 use tempfile::TempDir;
 
-const ARCHIVES: &str =
-    concat!(env!("CARGO_MANIFEST_DIR"), "/../../conformance/compatibility/state");
-const TABLE: &str = include_str!("../../../conformance/compatibility/releases.txt");
+const ARCHIVES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../tests/compatibility/state");
+const TABLE: &str = include_str!("../../../tests/compatibility/releases.txt");
 
 /// The oldest release. It stores no locks, and knows only version 1 of the cluster protocol.
 pub const STORES_NOTHING: &str = "37c7201";

@@ -1,4 +1,4 @@
-//! The state directory of a node, and its disk. `conformance/power-cut` simulates the disk.
+//! The state directory of a node, and its disk. `tests/power-cut` simulates the disk.
 #![allow(missing_docs, reason = "the names say it")]
 
 use std::fs::{self, File};
@@ -42,8 +42,7 @@ impl Storage {
     /// Further processes get a simulated disk. They have to be linked with glibc.
     pub fn simulate_disk(&mut self) -> Result<(), String> {
         let library = self.home.join("power_cut.so");
-        let source =
-            concat!(env!("CARGO_MANIFEST_DIR"), "/../../conformance/power-cut/power_cut.c");
+        let source = concat!(env!("CARGO_MANIFEST_DIR"), "/../../tests/power-cut/power_cut.c");
         let mut compiler = Command::new("cc");
         compiler.args(["-shared", "-fPIC", "-O1", source, "-o"]).arg(&library);
         let output = compiler.output().map_err(|error| format!("cc: {error}"))?;

@@ -8,7 +8,7 @@ import yaml
 
 from commands import CHART, REPOSITORY, run
 
-COMMITS = (REPOSITORY / "conformance/compatibility/releases.txt").read_text().split()[::2]
+COMMITS = (REPOSITORY / "tests/compatibility/releases.txt").read_text().split()[::2]
 FIRST_WITH_CHART = "8ddc834"
 #: Kubernetes refuses an upgrade that changes one of these in a StatefulSet.
 FIXED_FIELDS = ["podManagementPolicy", "selector", "serviceName", "volumeClaimTemplates"]

@@ -1,4 +1,4 @@
-// Plays one random program on the redlock adapter. conformance/promises/contest.py describes the input and the output.
+// Plays one random program on the redlock adapter. tests/promises/contest.py describes the input and the output.
 
 import { readSync, writeSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";

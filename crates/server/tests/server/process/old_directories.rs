@@ -1,4 +1,4 @@
-//! The state directories of released single servers (`conformance/compatibility/state`).
+//! The state directories of released single servers (`tests/compatibility/state`).
 
 use super::crash::grant_when_active;
 use super::rig::{Server, run};

@@ -1,4 +1,4 @@
-//! The state directories that released clusters have written (`conformance/compatibility/state`).
+//! The state directories that released clusters have written (`tests/compatibility/state`).
 
 use super::rig::{Cluster, NODE_COUNT};
 use crate::process::old_directories::Fixture;

@@ -7,7 +7,7 @@ trap 'rm -rf "$work"' EXIT
 cd "$work"
 
 compare() { "$root/clients/scripts/compare-api.sh" public-api.txt COMMAND "$@" <entries; }
-released() { "$root/conformance/compatibility/released-api.sh" "$release"; }
+released() { "$root/tests/compatibility/released-api.sh" "$release"; }
 # refuses WORDS COMMAND...
 refuses() {
   if "${@:2}" >output 2>&1 || ! grep --quiet --fixed-strings "$1" output; then

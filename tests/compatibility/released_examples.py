@@ -24,7 +24,7 @@ class Client(NamedTuple):
         return Path(self.pages, f"{commit}.md")
 
 
-RUST = Client("Rust", "crates/client", "conformance/compatibility/examples")
+RUST = Client("Rust", "crates/client", "tests/compatibility/examples")
 CLIENTS = [
     Client(
         "C",

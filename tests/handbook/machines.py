@@ -46,7 +46,7 @@ def prepare_site() -> None:
         cp packaging/ticketing-server.service /etc
         mount -t tmpfs -o mode=755 none /usr/local/sbin
         install "$(command -v ticketing-server)" /usr/local/sbin
-        install conformance/documents/systemctl.sh /usr/local/sbin/systemctl
+        install tests/handbook/systemctl.sh /usr/local/sbin/systemctl
     """)
 
 

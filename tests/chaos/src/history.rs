@@ -1,4 +1,4 @@
-//! Records what clients have seen, and has Porcupine check it (`conformance/histories`).
+//! Records what clients have seen, and has Porcupine check it (`tests/histories`).
 
 use super::needs;
 use super::programs::target_directory;
@@ -34,7 +34,7 @@ static CHECKER: LazyLock<Option<Result<PathBuf, String>>> =
 
 fn build_checker() -> Result<PathBuf, String> {
     let program = target_directory()?.join("histories");
-    tools::run("go", &["-C", "conformance/histories", "build", "-o", &program.to_string_lossy()])?;
+    tools::run("go", &["-C", "tests/histories", "build", "-o", &program.to_string_lossy()])?;
     Ok(program)
 }
 

@@ -1,6 +1,6 @@
 """Lets a released server write the state directories that every later build has to open.
 
-    PYTHONPATH=clients/python/src python3 conformance/compatibility/state/write.py COMMIT SERVER
+    PYTHONPATH=clients/python/src python3 tests/compatibility/state/write.py COMMIT SERVER
 
 SERVER is that commit's program, linked with glibc. libfaketime has to be installed.
 """

@@ -11,12 +11,16 @@ fi
 # A closed set cannot become wider.
 entries() { sed '/: exactly {/!s/^widened: //' "$1" | sort --unique; }
 
+# Older releases have the listings of tests/compatibility in this folder.
+former_folder=conformance/compatibility
+
 status=0
 for listing in $listings; do
-  listed=$(entries "$listing")
+  current=${listing/#$former_folder/tests/compatibility}
+  listed=$(entries "$current")
   gone=$(git show "$release:$listing" | entries - | comm -23 - <(printf '%s\n' "$listed"))
   if [ -n "$gone" ]; then
-    printf '%s\n' "error: $listing lacks these entries of release $release:" "$gone" "Released programs need them. Restore them." >&2
+    printf '%s\n' "error: $current lacks these entries of release $release:" "$gone" "Released programs need them. Restore them." >&2
     status=1
   fi
 done

@@ -4,27 +4,27 @@
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 
-conformance/compatibility/test-guards.sh
-conformance/compatibility/released-api.sh "$(tail -n 1 conformance/compatibility/releases.txt | cut -d ' ' -f 1)"
+tests/compatibility/test-guards.sh
+tests/compatibility/released-api.sh "$(tail -n 1 tests/compatibility/releases.txt | cut -d ' ' -f 1)"
 
 libraries=(auth client server wire-codec)
 API_JSON=$(mktemp --directory)
 trap 'rm -rf "$API_JSON"' EXIT
 # The libraries, and the crates whose items they re-export.
 export API_JSON API_CRATES='auth|client|engine|server|wire_codec'
-RUSTDOC=$PWD/conformance/compatibility/rustdoc-json.sh cargo test --locked --quiet --doc
+RUSTDOC=$PWD/tests/compatibility/rustdoc-json.sh cargo test --locked --quiet --doc
 . .ci/lib/programs.sh
 
 status=0
 compare() {
-  clients/scripts/compare-api.sh "conformance/compatibility/$1-public-api.txt" conformance/compatibility/api.sh "${@:2}" <"$API_JSON/entries" || status=1
+  clients/scripts/compare-api.sh "tests/compatibility/$1-public-api.txt" tests/compatibility/api.sh "${@:2}" <"$API_JSON/entries" || status=1
 }
 for library in "${libraries[@]}"; do
-  python3 -B conformance/compatibility/rust_api.py "$API_JSON" "ticketing_${library//-/_}" >"$API_JSON/entries"
+  python3 -B tests/compatibility/rust_api.py "$API_JSON" "ticketing_${library//-/_}" >"$API_JSON/entries"
   sed -n '/^\[features\]/,/^\[/s/^\([a-z0-9_-]*\) = .*/feature \1/p' "crates/$library/Cargo.toml" >>"$API_JSON/entries"
   compare "$library" "$@"
 done
-python3 -B conformance/compatibility/programs_api.py "$PROGRAMS" >"$API_JSON/entries"
+python3 -B tests/compatibility/programs_api.py "$PROGRAMS" >"$API_JSON/entries"
 sed -nE 's/^(USER|EXPOSE|ENTRYPOINT) /Dockerfile: &/p' Dockerfile >>"$API_JSON/entries"
 compare programs "$@"
 exit $status

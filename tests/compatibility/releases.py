@@ -15,7 +15,7 @@ from pathlib import Path
 from released_examples import CLIENTS, RUST, git, missing, write_page
 
 REPOSITORY = Path(__file__).resolve().parents[2]
-HOME = Path("conformance/compatibility")
+HOME = Path("tests/compatibility")
 TABLE = HOME / "releases.txt"
 PROJECT = Path("packaging/project.toml")
 #: It includes each page of Rust examples as a documentation test.
