@@ -3,10 +3,10 @@
 use super::{BUSY, LONG_CALL, NO_LEADER, SHORT_WAIT, TIMEOUT, TOKEN, Wait};
 use crate::clock;
 use crate::failure::{Check, fail, same, same_bytes};
-use crate::groups::{remaining_wait, timing, wait_over};
 use crate::limits::RETRY_PAUSE_MAX;
 use crate::mock::conn::Cut;
 use crate::mock::frame::{Answer, answer, answer_byte, release};
+use crate::scenarios::{remaining_wait, timing, wait_over};
 use crate::suite::scenario::{Group, Scenario, TestContext};
 use std::time::Duration;
 

@@ -4,7 +4,6 @@ use super::{BUSY, NO_LEADER, NOT_ACTIVE, TIMEOUT, TOKEN, Wait};
 use crate::clock;
 use crate::driver::{Outcome, Pending};
 use crate::failure::{Check, fail, hex, same};
-use crate::groups::{Moment, timing};
 use crate::limits::{
     LATENESS_MAX, QUIET_TIME, SCENARIO_LIMIT, STEP_LIMIT, TOKEN_CHECK_PERIOD, WARNING_DELAY,
     WARNING_PERIOD,
@@ -12,6 +11,7 @@ use crate::limits::{
 use crate::mock::conn::Cut;
 use crate::mock::frame::{Answer, Identity, answer_byte};
 use crate::mock::server::{Event, MockServer};
+use crate::scenarios::{Moment, timing};
 use crate::suite::scenario::{Group, Scenario, TestContext};
 use std::time::{Duration, Instant};
 

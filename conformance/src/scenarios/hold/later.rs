@@ -3,11 +3,11 @@
 use super::{Hold, KEY, SETBACKS, Setback, TOKEN, renewal};
 use crate::clock;
 use crate::failure::{Check, fail, same};
-use crate::groups::{events, timing};
 use crate::limits::{EARLINESS_MAX, QUIET_TIME, RELEASE_ATTEMPT, RELEASE_WINDOW, SILENCE};
 use crate::limits::{STEP_LIMIT, SUSPICION};
 use crate::mock::frame::{Identity, answer};
 use crate::mock::server::Event;
+use crate::scenarios::{events, timing};
 use crate::suite::scenario::{Group, Scenario, TestContext};
 use crate::suite::warm_up::answer_withdrawal;
 use std::time::Duration;

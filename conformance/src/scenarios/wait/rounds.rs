@@ -3,11 +3,11 @@
 use super::{BUSY, LONG_CALL, NO_LEADER, NOT_ACTIVE, TIMEOUT, TOKEN, Wait};
 use crate::clock;
 use crate::failure::{Check, fail, same_bytes};
-use crate::groups::events::{self, Counts};
-use crate::groups::{Moment, at_most, remaining_wait};
 use crate::limits::{EARLINESS_MAX, RETRY_PAUSE_MAX};
 use crate::mock::conn::Cut;
 use crate::mock::frame::{Identity, NO_SLOT, answer, answer_byte, release_set};
+use crate::scenarios::events::{self, Counts};
+use crate::scenarios::{Moment, at_most, remaining_wait};
 use crate::suite::scenario::{Group, Scenario, TestContext};
 use std::time::Duration;
 

@@ -3,9 +3,9 @@
 use super::{Hold, TOKEN};
 use crate::clock;
 use crate::failure::{Check, fail, same};
-use crate::groups::{at_most, timing};
 use crate::limits::{LATENESS_MAX, QUIET_TIME, RELEASE_ATTEMPT};
 use crate::mock::frame::{NO_SLOT, answer, leader};
+use crate::scenarios::{at_most, timing};
 use crate::suite::scenario::{Group, Scenario, TestContext};
 use std::time::Duration;
 

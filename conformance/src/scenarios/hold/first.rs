@@ -3,9 +3,9 @@
 use super::{Hold, KEY, SETBACKS, Setback, TOKEN, renewal};
 use crate::clock;
 use crate::failure::{Check, hex, same, same_bytes};
-use crate::groups::timing;
 use crate::limits::{QUIET_TIME, RELEASE_WINDOW};
 use crate::mock::frame::{acquire, answer, answer_byte, release_set};
+use crate::scenarios::timing;
 use crate::suite::scenario::{Group, Scenario, TestContext, one_of};
 use std::time::Duration;
 

@@ -4,14 +4,14 @@ use super::{LONG_CALL, NOT_ACTIVE, SHORT_WAIT, TIMEOUT, TOKEN, Wait, request_dur
 use crate::clock;
 use crate::driver::Pending;
 use crate::failure::{Check, same};
-use crate::groups::handshake::refuse_token;
-use crate::groups::{Moment, at_most, timing};
 use crate::limits::{
     ANSWER_GRACE, LATENESS_MAX, QUIET_TIME, RELEASE_WINDOW, SCENARIO_LIMIT, TOKEN_CHECK_PERIOD,
 };
 use crate::mock::conn::Cut;
 use crate::mock::frame::Identity;
 use crate::mock::server::MockServer;
+use crate::scenarios::handshake::refuse_token;
+use crate::scenarios::{Moment, at_most, timing};
 use crate::suite::scenario::{Group, Scenario, TestContext};
 use std::time::Duration;
 
