@@ -1,4 +1,4 @@
-"""Compares ticketing-server.service with what real servers do. .ci/service.sh runs it."""
+"""Compares ticketing-server.service with what real servers do. .ci/checks/service.sh runs it."""
 
 import os
 import re

@@ -1,3 +1,3 @@
 # shellcheck shell=bash
-# Sourced by .ci/platforms.sh and .ci/install/windows.sh. Chooses a Windows of their own, without .NET and a browser.
+# Sourced by .ci/checks/platforms.sh and .ci/install/windows.sh. Chooses a Windows of their own, without .NET and a browser.
 export WINEPREFIX="$CI_TOOLS/wine" WINEDEBUG=-all WINEDLLOVERRIDES="mscoree=;mshtml=;winemenubuilder.exe="

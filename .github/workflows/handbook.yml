@@ -23,7 +23,7 @@ jobs:
       - uses: mamba-org/setup-micromamba@v3
         with:
           init-shell: none
-      - run: .ci/book.sh
+      - run: .ci/checks/book.sh
       - uses: actions/upload-pages-artifact@v5
         with:
           path: target/book

@@ -41,10 +41,10 @@ jobs:
       - name: Check that the tag has the version of packaging/project.toml
         if: github.ref_type == 'tag'
         run: grep --fixed-strings --line-regexp "version = \"${GITHUB_REF_NAME#v}\"" packaging/project.toml
-      - run: .ci/packages.sh
+      - run: .ci/checks/packages.sh
         env:
           WITH_NUGET: "1"
-      - run: .ci/hosts.sh target/packages
+      - run: .ci/checks/hosts.sh target/packages
       - uses: actions/upload-artifact@v7
         with:
           name: packages

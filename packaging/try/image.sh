@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Checks the formats of the container images: image.sh FOLDER. .ci/hosts.sh runs an image.
+# Checks the formats of the container images: image.sh FOLDER. .ci/checks/hosts.sh runs an image.
 . "$(dirname "$0")/empty-place.sh"
 need skopeo skopeo
 image="$packages/ticketing-server-$version-oci.tar"

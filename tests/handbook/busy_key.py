@@ -1,4 +1,4 @@
-"""Tests the handler and the schema of docs/src/busy-key.md. Run it with .ci/busy-key.sh."""
+"""Tests the handler and the schema of docs/src/busy-key.md. Run it with .ci/checks/busy-key.sh."""
 
 import asyncio
 import os

@@ -1,4 +1,4 @@
-"""Measures the handler of docs/src/busy-key.md. Run it with .ci/busy-key.sh --benchmark.
+"""Measures the handler of docs/src/busy-key.md. Run it with .ci/checks/busy-key.sh --benchmark.
 
 It fails if a seat or an order id sells twice, but never because of a time.
 """

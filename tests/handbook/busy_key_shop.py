@@ -1,4 +1,4 @@
-"""Runs the sale of busy-key.md, which .ci/busy-key.sh has copied to sale.py and sale.sql."""
+"""Runs the sale of busy-key.md, which .ci/checks/busy-key.sh has copied to sale.py and sale.sql."""
 
 import contextlib
 import http.client

@@ -1,4 +1,4 @@
-"""Follows the Compose steps of deployment.md without Docker, which .ci/hosts.sh has.
+"""Follows the Compose steps of deployment.md without Docker, which .ci/checks/hosts.sh has.
 
 The server runs as the image's user, with the file's settings, and can write only to its mounts.
 It uses the page's ports, so run this in a network namespace of its own.

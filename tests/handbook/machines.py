@@ -28,7 +28,7 @@ def as_root(script: str, *prefix: str) -> None:
 def prepare_site() -> None:
     """Make what all machines share: the network, the users and the programs."""
     is_isolated = os.getppid() == 1 and not Path("/proc/net/fib_trie").read_text()
-    assert is_isolated, "this changes /etc and the network, so run it by .ci/runbooks.sh"
+    assert is_isolated, "this changes /etc and the network, so run it by .ci/checks/runbooks.sh"
     socket.sethostname("localhost")
     as_root(f"""
         ip link set lo up

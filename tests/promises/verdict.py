@@ -60,4 +60,6 @@ class Verdict:
         ]
         if self._history.error:
             lines.append(f"the whole program: {'; '.join(map(str, program.steps))}")
-        return "\n".join([*lines, f"to run it again: .ci/promises.sh --only {program.seed}\n"])
+        return "\n".join(
+            [*lines, f"to run it again: .ci/checks/promises.sh --only {program.seed}\n"]
+        )

@@ -1,4 +1,4 @@
-// .ci/csharp.sh compiles this program with each release of the library, and runs it with today's.
+// .ci/checks/csharp.sh compiles this program with each release of the library, and runs it with today's.
 using System;
 using System.Collections;
 using System.Collections.Generic;

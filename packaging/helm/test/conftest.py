@@ -18,7 +18,9 @@ _numbers = itertools.count()
 def control_plane():
     """It starts while the tests run that do not need it."""
     if os.getpid() != 1:
-        pytest.exit("these tests change mounts and the network; run them with .ci/helm.sh", 1)
+        pytest.exit(
+            "these tests change mounts and the network; run them with .ci/checks/helm.sh", 1
+        )
     os.umask(0o022)
     run(f"mount --types tmpfs tmpfs {SCRATCH}")
     os.environ["HOME"] = str(SCRATCH)

@@ -1,4 +1,4 @@
-//! Checks that each Markdown document has one title. `.ci/book.sh` checks their links.
+//! Checks that each Markdown document has one title. `.ci/checks/book.sh` checks their links.
 
 use super::{Source, at};
 

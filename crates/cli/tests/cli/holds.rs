@@ -134,7 +134,7 @@ async fn a_capital_m_is_minutes_and_a_message_repeats_what_was_typed() {
 /// Debian's libfaketime shows the command line a wall clock whose offset is in a file.
 #[cfg(all(target_os = "linux", target_env = "gnu"))]
 #[tokio::test]
-#[ignore = "it needs libfaketime; .ci/wall-clock.sh runs it"]
+#[ignore = "it needs libfaketime; .ci/checks/wall-clock.sh runs it"]
 async fn a_jump_of_the_wall_clock_is_named() {
     let library =
         format!("/usr/lib/{}-linux-gnu/faketime/libfaketimeMT.so.1", std::env::consts::ARCH);

@@ -27,7 +27,7 @@ fn budget(megabytes: u64) -> u64 {
 }
 
 #[test]
-#[ignore = "it needs thousands of open files; .ci/many-connections.sh runs it"]
+#[ignore = "it needs thousands of open files; .ci/checks/many-connections.sh runs it"]
 fn ten_thousand_unauthenticated_connections_cost_little_memory() {
     let _many_connections = many_connections();
     let server = Server::start(&[]);
@@ -51,7 +51,7 @@ fn ten_thousand_unauthenticated_connections_cost_little_memory() {
 }
 
 #[test]
-#[ignore = "it needs thousands of open files; .ci/many-connections.sh runs it"]
+#[ignore = "it needs thousands of open files; .ci/checks/many-connections.sh runs it"]
 fn half_begun_tls_handshakes_cost_little_memory() {
     let _many_connections = many_connections();
     let certificate = Certificate::new();
@@ -97,7 +97,7 @@ fn unauthenticated_connections_do_not_exhaust_descriptors() {
 }
 
 #[test]
-#[ignore = "it needs thousands of open files; .ci/many-connections.sh runs it"]
+#[ignore = "it needs thousands of open files; .ci/checks/many-connections.sh runs it"]
 fn ten_thousand_idle_clients_fit_in_forty_megabytes() {
     let _many_connections = many_connections();
     let server = Server::start(&[]);
@@ -186,7 +186,7 @@ fn open_tls(server: &Server, certificate: &Certificate) -> Client {
 }
 
 #[test]
-#[ignore = "it needs thousands of open files; .ci/many-connections.sh runs it"]
+#[ignore = "it needs thousands of open files; .ci/checks/many-connections.sh runs it"]
 fn strangers_do_not_use_up_the_memory_of_a_full_server() {
     let _many_connections = many_connections();
     let certificate = Certificate::new();
@@ -237,7 +237,7 @@ fn open_all(server: &Server, certificate: &Certificate) -> Vec<Client> {
 }
 
 #[test]
-#[ignore = "it needs thousands of open files; .ci/many-connections.sh runs it"]
+#[ignore = "it needs thousands of open files; .ci/checks/many-connections.sh runs it"]
 fn incomplete_requests_do_not_use_up_the_memory_of_a_full_server() {
     let _many_connections = many_connections();
     let certificate = Certificate::new();

@@ -71,7 +71,7 @@ fn a_malformed_frame_ends_only_its_connection_after_earlier_replies() {
 }
 
 #[test]
-#[ignore = "it needs thousands of open files; .ci/many-connections.sh runs it"]
+#[ignore = "it needs thousands of open files; .ci/checks/many-connections.sh runs it"]
 fn connections_beyond_the_linger_limit_are_closed_too() {
     let _many_connections = many_connections();
     let rig = Rig::start(&[]);

@@ -103,7 +103,7 @@ fn requests_sent_with_the_proof_are_served() {
 }
 
 #[test]
-#[ignore = "it needs thousands of open files; .ci/many-connections.sh runs it"]
+#[ignore = "it needs thousands of open files; .ci/checks/many-connections.sh runs it"]
 fn silent_connections_do_not_block_new_clients() {
     let _many_connections = many_connections();
     let rig = Rig::start(&["--max-connections", "10"]);
@@ -125,7 +125,7 @@ fn silent_connections_do_not_block_new_clients() {
 }
 
 #[test]
-#[ignore = "it needs thousands of open files; .ci/many-connections.sh runs it"]
+#[ignore = "it needs thousands of open files; .ci/checks/many-connections.sh runs it"]
 fn a_flood_leaves_a_distant_client_time_for_its_proof() {
     let _many_connections = many_connections();
     let rig = Rig::start(&["--max-connections", "10"]);

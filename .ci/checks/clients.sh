@@ -1,0 +1,17 @@
+#!/usr/bin/env bash
+# Tests every client with the mock server. Then all run together against real servers, whose leaders are killed and which restart.
+set -euo pipefail
+cd "$(dirname "$0")/../.."
+export MAVEN_OPTS='-XX:TieredStopAtLevel=1 -XX:+UseSerialGC'
+read -r oldest _ <tests/compatibility/releases.txt
+previous=$(.ci/lib/xtask chaos --print-released "$oldest" | tail -n 1)
+
+python3 -B conformance/tests/faulty_clients.py .ci/lib/xtask conformance
+# `cargo xtask test --tools` has the scenarios of the Rust client.
+.ci/lib/xtask conformance --require-all --skip-group readme --skip-language rust
+# This builds the one driver that is left.
+.ci/lib/xtask conformance --language rust --group events
+conformance/check-drivers.sh
+.ci/lib/xtask conformance names --no-build
+.ci/lib/xtask conformance live --no-build
+.ci/lib/xtask conformance line --no-build --holds 18 --previous "$previous"

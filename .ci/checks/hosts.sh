@@ -1,0 +1,11 @@
+#!/usr/bin/env bash
+# Installs the Debian package and the image on an emulated machine with a real systemd and Docker, and follows the handbook there:
+# hosts.sh [FOLDER]. Without a folder of packages, it makes them.
+set -euo pipefail
+[ $# = 0 ] || packages=$(realpath --canonicalize-existing "$1")
+cd "$(dirname "$0")/../.."
+
+.ci/install/hosts.sh
+[ $# != 0 ] || .ci/lib/readme dist
+PACKAGES="${packages:-$PWD/target/packages}" HOST_TOOLS="${CI_TOOLS:-$PWD/target/ci-tools}/hosts" \
+  node docs/deployment-form/test/hosts/hosts.test.cjs

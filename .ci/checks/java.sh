@@ -1,0 +1,24 @@
+#!/usr/bin/env bash
+# Builds, lints and tests the Java client, its Kotlin module and its adapters, warnings denied. Checks their public API,
+# and runs the examples of the releases. With `--thorough`, the oldest Kotlin compiler builds the tests of that module too.
+set -euo pipefail
+cd "$(dirname "$0")/../.."
+.ci/install/java.sh
+. .ci/lib/programs.sh
+clients/java/scripts/lint.sh
+
+# The judge of the clients may be building in clients/java.
+copy="$(mktemp --directory)"
+trap 'rm -rf "$copy"' EXIT
+clients/scripts/copy.sh java "$copy"
+client="$copy/clients/java"
+
+# Maven, the compilers and the tests end before the JVM's optimising compiler has paid for itself.
+export JAVA_TOOL_OPTIONS="-XX:TieredStopAtLevel=1 -XX:+UseSerialGC ${JAVA_TOOL_OPTIONS:-}"
+export CONFORMANCE_SERVER="${CONFORMANCE_SERVER:-$PROGRAMS/ticketing-server}" PATH="$PROGRAMS:$PATH"
+modules=(--projects '!kotlin-oldest')
+[ "${1:-}" != --thorough ] || modules=()
+mvn --batch-mode --no-transfer-progress --file "$client" "${modules[@]}" -DfailIfNoTests=true verify
+export IS_BUILT=1
+"$client/scripts/public-api.sh"
+clients/scripts/run_examples.py "$client" clients/java/released/*.md
