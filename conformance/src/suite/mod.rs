@@ -1,4 +1,4 @@
-//! Defines what a scenario is, runs the scenarios of `scenarios`, and reports their results.
+//! Defines what a scenario is, runs the scenarios, and reports their results.
 
 mod drivers;
 pub(crate) mod group;
