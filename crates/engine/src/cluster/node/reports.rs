@@ -25,7 +25,8 @@ pub(super) struct Condition {
     pub(super) checksum: Option<Checksum>,
     pub(super) room_bytes: usize,
     /// The size of the lock table, or `None` on a learner, which may have no table yet. The leader
-    /// would otherwise count its own table as growth since the report, and refuse requests that fit.
+    /// would otherwise count its own table as growth since the report, and refuse requests that
+    /// fit.
     pub(super) load: Option<usize>,
     pub(super) fitness: Fitness,
     pub(super) is_disk_failing: bool,

@@ -196,14 +196,14 @@ mod tests {
     /// The result of receiving a snapshot for the second process of slot 1.
     async fn answer(peers: &Peers) -> io::Result<u64> {
         let membership = Membership {
-            voters: vec![id(1, Incarnation(0)), id(1, 1), id(1, 2)],
+            voters: vec![id(1, 0), id(1, 1), id(1, 2)],
             outgoing: Vec::new(),
             learners: vec![id(2, 1)],
             generations: [1, 2, 1, 0, 0],
         };
         let meta = SnapshotMeta { index: 9, term: 3, membership };
         let body = Body::Snapshot { meta: meta.clone(), data: Bytes::new() };
-        let message = Message { from: id(1, Incarnation(0)), to: id(2, 1), term: 4, body };
+        let message = Message { from: id(1, 0), to: id(2, 1), term: 4, body };
         let (mut theirs, mut ours) = tokio::io::duplex(CHUNK_SIZE_BYTES);
         let head = snapshot_head(GROUP, &message, &meta, 1);
         write(&mut theirs, &head, &Bytes::from_static(b"x")).await.expect("room");
