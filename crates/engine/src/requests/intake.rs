@@ -13,7 +13,7 @@ use std::sync::Arc;
 use ticketing_lock_core::{Command, Instant, Owner, SessionId};
 use ticketing_wire_codec::limits::{REQUEST_SIZE_BYTES_MAX, TOKEN_MIN};
 use ticketing_wire_codec::{
-    ErrorCode, Keys, Operation, Reply, RequestFault, RequestFrame, RequestId, Step, decode_request,
+    ErrorCode, Keys, Operation, Reply, RequestFault, RequestId, Step, decode_request,
 };
 
 /// Why execution stopped.
@@ -131,13 +131,7 @@ impl<L: Locks> Engine<L> {
                             let release = Release { token, keys };
                             self.execute_release(current, value.request_id, release, rights, now)
                         }
-                        _ => self.execute_message(
-                            current,
-                            value,
-                            &bytes[used..used + size],
-                            rights,
-                            now,
-                        ),
+                        _ => self.execute_message(current, &bytes[used..used + size], rights, now),
                     };
                     if !is_done {
                         return (used, Stop::Stall);
@@ -159,11 +153,15 @@ impl<L: Locks> Engine<L> {
     fn execute_message(
         &mut self,
         current: &mut Current<'_>,
-        frame: RequestFrame<'_>,
         bytes: &[u8],
         rights: Option<&Arc<Rights>>,
         now: Instant,
     ) -> bool {
+        // Taking the caller's decoded frame would force it into memory in the shortcuts too.
+        let Ok(Step::Complete { value: frame, .. }) = decode_request(bytes) else {
+            unreachable!("the caller has decoded these bytes");
+        };
+
         let session = current.session;
         let request_id = frame.request_id;
         let code = match Message::classify(frame, bytes, session) {

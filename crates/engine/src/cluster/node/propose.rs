@@ -263,7 +263,8 @@ impl Node {
     /// command.
     #[cfg_attr(not(debug_assertions), inline(always))]
     fn enqueue_request(&mut self, command: Command<'_>) {
-        let version = self.replica().version();
+        let Some(member) = &self.member else { return };
+        let version = member.replica.version();
         self.enqueue_with(
             #[cfg_attr(not(debug_assertions), inline(always))]
             |batch| batch.push(command, version),
