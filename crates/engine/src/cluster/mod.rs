@@ -1,6 +1,7 @@
 //! One cluster node, without I/O.
 
 pub mod disk;
+pub mod drain;
 pub mod health;
 pub(crate) mod leader;
 pub mod log;

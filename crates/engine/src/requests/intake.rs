@@ -2,12 +2,12 @@
 //! protocol specifies: field values, the node's role, the client's rights, capacity. Since the role
 //! comes before the rights, only the leader's configuration decides which keys a client may use.
 
-use super::busy::BusyLimit;
+use super::access::rights::Rights;
 use super::command::KeyList;
 use super::locks::{Admission, Locks};
 use super::message::{Acquire, Message, Release};
 use super::replies::Current;
-use super::rights::Rights;
+use super::statistics::busy::BusyLimit;
 use super::{EndReason, Engine, Turn};
 use std::sync::Arc;
 use ticketing_lock_core::{Command, Instant, Owner, SessionId};

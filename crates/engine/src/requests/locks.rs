@@ -1,11 +1,11 @@
 //! The interface between sessions and locks.
 
 use super::Counters;
-use super::clients::Clients;
-use super::key_log::KeyLog;
 use super::message::Acquire;
 use super::replies::Current;
 use super::sessions::Sessions;
+use super::sessions::clients::Clients;
+use super::statistics::key_log::KeyLog;
 use ticketing_lock_core::{Command, Instant, Lease, LockTable, Owner, SessionId};
 use ticketing_wire_codec::{ErrorCode, Reply, RequestId, Token};
 

@@ -4,53 +4,40 @@
 //! It gets back reply bytes, the sessions whose connections have to be polled, and the next
 //! deadline.
 
-mod busy;
-pub mod busy_keys;
-pub mod clients;
+pub mod access;
 pub mod command;
-pub(crate) mod counters;
-mod deadlines;
-pub mod expiries;
 mod former;
-mod frozen;
-pub mod histogram;
-pub mod holders;
 mod intake;
-pub(crate) mod key_log;
 mod load_shedding;
-pub(crate) mod local;
 pub(crate) mod locks;
-pub mod logins;
 pub(crate) mod message;
 mod operator;
-mod outgoing;
-pub(crate) mod persisted_limits;
-mod queue_position;
 mod renewals;
 pub(crate) mod replies;
-pub mod rights;
-pub(crate) mod sessions;
+pub mod sessions;
+pub(crate) mod single;
+pub mod statistics;
 #[cfg(test)]
 pub(crate) mod tests;
 
 use crate::limits::{DUE_COUNT_PER_TURN_MAX, FRAME_TIME_MAX, UNREAD_REPLY_TIME_MAX};
-use local::Local;
+use access::logins::{ForeignKeys, Login, LoginRefusal, TokenId};
+use access::rights::Rights;
 use locks::Locks;
-use logins::{ForeignKeys, Login, LoginRefusal, TokenId};
-use queue_position::QueueClock;
-use rights::Rights;
 use sessions::Sessions;
+use sessions::queue_position::QueueClock;
+use single::local::Local;
 use std::fmt;
 use std::time::Duration;
 use ticketing_lock_core::{Instant, LockTable, Owner, SessionId, TableLimits};
 use ticketing_wire_codec::RequestFault;
 
-pub use busy::{BusyCount, BusyCounts, BusyLimit};
-pub use clients::Clients;
-pub use counters::Counters;
-pub use local::FinalState;
-pub use outgoing::Outgoing;
-pub use persisted_limits::{Durability, Persisted};
+pub use sessions::clients::Clients;
+pub use sessions::outgoing::Outgoing;
+pub use single::local::FinalState;
+pub use single::persisted_limits::{Durability, Persisted};
+pub use statistics::busy::{BusyCount, BusyCounts, BusyLimit};
+pub use statistics::counters::Counters;
 
 /// The configuration of an engine.
 #[derive(Clone, Copy, Debug)]
@@ -422,7 +409,8 @@ impl<L: Locks> Engine<L> {
     pub fn close(&mut self, session: SessionId, outgoing: &Outgoing, now: Instant) {
         while self.locks.drop_waiters(&mut self.sessions, session, now) {}
         let unfetched = self.sessions.close(session);
-        let undelivered = outgoing.undelivered().chain(outgoing::undelivered(&unfetched, 0));
+        let undelivered =
+            outgoing.undelivered().chain(sessions::outgoing::undelivered(&unfetched, 0));
         let undelivered: Vec<_> = undelivered.collect();
         // Revoke in reverse order, because the lock table finds the newest grants first.
         for (request_id, token) in undelivered.into_iter().rev() {

@@ -1,11 +1,11 @@
 //! What an operator can see and do.
 
 use super::Engine;
-use super::busy_keys::BusyKey;
-use super::clients::{Client, ClientInfo};
-use super::expiries::ExpiryReport;
-use super::holders::Holders;
 use super::locks::Locks;
+use super::sessions::clients::{Client, ClientInfo};
+use super::sessions::holders::Holders;
+use super::statistics::busy_keys::BusyKey;
+use super::statistics::expiries::ExpiryReport;
 use std::net::SocketAddr;
 use std::time::Duration;
 use ticketing_lock_core::{Instant, LockTable, SessionId};

@@ -3,10 +3,10 @@
 //! recorded.
 
 use super::Engine;
-use super::clients::Client;
+use super::access::rights::Rights;
 use super::locks::{Admission, Locks};
 use super::replies::Current;
-use super::rights::Rights;
+use super::sessions::clients::Client;
 use std::sync::Arc;
 use ticketing_lock_core::{Command, Instant, SessionId};
 use ticketing_wire_codec::{ErrorCode, Keys, Reply, RequestId, Token};

@@ -1,8 +1,8 @@
 //! Turns events of the lock table into replies.
 
-use super::busy::BusyLimit;
-use super::outgoing::append;
 use super::sessions::Sessions;
+use super::sessions::outgoing::append;
+use super::statistics::busy::BusyLimit;
 use std::collections::VecDeque;
 use ticketing_lock_core::{
     Command, Event, EventSink, ExpiredGrant, Instant, Owner, RefusedReason, SessionId,

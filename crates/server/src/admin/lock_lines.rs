@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 use std::net::SocketAddr;
-use ticketing_engine::requests::clients::ClientInfo;
+use ticketing_engine::requests::sessions::clients::ClientInfo;
 
 /// A key that is held or waited for.
 #[derive(Debug, Deserialize, Serialize)]

@@ -85,7 +85,7 @@ mod tests {
     use super::*;
     use crate::clock::Clock;
     use std::net::{Ipv4Addr, SocketAddr};
-    use ticketing_engine::requests::logins::Login;
+    use ticketing_engine::requests::access::logins::Login;
     use ticketing_engine::requests::{Backlog, Engine, EngineSettings, Outgoing, Persisted};
     use ticketing_lock_core::TableLimits;
     use tokio::sync::mpsc;

@@ -10,7 +10,7 @@ use crate::cluster::log::replica::Replica;
 use crate::cluster::membership::member::Member;
 use crate::limits::{DISK_LOOK_PAUSE, DISK_LOOK_PAUSE_WITH_LOCKS, DISK_RETRY_PAUSE, DISK_TIME_MAX};
 use crate::peer::version::Version;
-use crate::requests::histogram::Histogram;
+use crate::requests::statistics::histogram::Histogram;
 use bytes::Bytes;
 use std::time::Duration;
 use ticketing_lock_core::{Instant, Stored};

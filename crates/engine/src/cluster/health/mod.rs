@@ -3,8 +3,6 @@
 pub(crate) mod capacity;
 pub(crate) mod catch_up;
 pub(crate) mod divergence;
-pub mod drain;
-pub mod drain_request;
 pub(crate) mod liveness;
 pub(crate) mod peers;
 pub mod redirects;

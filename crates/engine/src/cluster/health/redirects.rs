@@ -11,8 +11,8 @@ use crate::limits::{
     CUT_OFF_WARNING_TIME, REDIRECT_PAUSE_MAX, REDIRECT_ROUND_COUNT_MIN, REDIRECT_ROUND_TIME,
     REDIRECT_TIME_MAX,
 };
-use crate::requests::clients::ClientInfo;
-use crate::requests::holders::Holders;
+use crate::requests::sessions::clients::ClientInfo;
+use crate::requests::sessions::holders::Holders;
 use ticketing_lock_core::{Instant, SessionId};
 
 /// A client that this node has kept redirecting.

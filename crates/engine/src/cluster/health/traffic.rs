@@ -1,8 +1,8 @@
 //! Tracks recent client activity on this node, using the sessions' counters.
 
 use crate::limits::BUSY_INPUT_SIZE_BYTES;
-use crate::requests::counters::Unavailable;
 use crate::requests::sessions::Sessions;
+use crate::requests::statistics::counters::Unavailable;
 
 #[derive(Clone, Copy, Debug, Default)]
 struct Counts {

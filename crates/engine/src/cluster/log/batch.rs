@@ -6,7 +6,7 @@
 
 use crate::limits::{BATCH_SIZE_BYTES, BATCHES_IN_FLIGHT_MAX, PENDING_SIZE_BYTES_MAX};
 use crate::peer::version::Version;
-use crate::requests::clients::Client;
+use crate::requests::sessions::clients::Client;
 use bytes::BytesMut;
 use ticketing_lock_core::limits::SET_KEY_COUNT_MAX;
 use ticketing_lock_core::{Command, Owner, SessionId, TableLimits};

@@ -12,12 +12,12 @@ use crate::limits::{DRAIN_REQUEST_TIME_MAX, DUE_COUNT_PER_TURN_MAX, PENDING_SIZE
 use crate::peer::message::Orphan;
 use crate::peer::version::Version;
 use crate::requests::command::KeyList;
-use crate::requests::holders::Holders;
-use crate::requests::key_log::KeyLog;
 use crate::requests::locks::{Admission, Inspect, Locks};
 use crate::requests::message::Acquire;
 use crate::requests::replies::Current;
 use crate::requests::sessions::Sessions;
+use crate::requests::sessions::holders::Holders;
+use crate::requests::statistics::key_log::KeyLog;
 use crate::requests::{Clients, Counters, EndReason};
 use ticketing_lock_core::limits::SESSION_INDEX_BITS;
 use ticketing_lock_core::{Command, Due, Instant, Lease, LockTable, Owner, SessionId};

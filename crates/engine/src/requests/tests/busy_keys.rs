@@ -3,7 +3,7 @@
 use super::withdrawals::withdraw;
 use super::*;
 use crate::limits::{BUSY_KEY_LOG_COUNT_MAX, BUSY_KEY_PERIOD, BUSY_KEY_TIMEOUT_COUNT_MIN};
-use crate::requests::busy_keys::BusyKey;
+use crate::requests::statistics::busy_keys::BusyKey;
 
 impl Rig {
     /// Takes a key, and sends so many further acquires for it, whose ids begin at 10.

@@ -1,9 +1,9 @@
 //! Applications that share a server.
 
 use super::*;
+use crate::requests::access::logins::{Login, LoginRefusal};
+use crate::requests::access::rights::Rights;
 use crate::requests::command::nonce;
-use crate::requests::logins::{Login, LoginRefusal};
-use crate::requests::rights::Rights;
 use std::slice;
 use std::sync::Arc;
 use ticketing_lock_core::QueuePlace;

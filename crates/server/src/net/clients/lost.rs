@@ -17,7 +17,7 @@ use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::net::IpAddr;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
-use ticketing_engine::requests::rights::Rights;
+use ticketing_engine::requests::access::rights::Rights;
 use ticketing_lock_core::{Instant, KeyState, SessionId, lease_time};
 use tokio::sync::Notify;
 use tokio::time::sleep;

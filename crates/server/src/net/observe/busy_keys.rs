@@ -5,7 +5,7 @@ use crate::clock::unix_milliseconds;
 use crate::net::shared::Shared;
 use crate::net::shared::overloads::Overload;
 use std::sync::Arc;
-use ticketing_engine::requests::busy_keys::BusyKey;
+use ticketing_engine::requests::statistics::busy_keys::BusyKey;
 use tracing::info;
 
 /// Logs the busy keys reported since the last call, and records them for the live page.

@@ -2,7 +2,7 @@
 
 use crate::net::shared::Shared;
 use ticketing_engine::limits::EXPIRY_LOG_PERIOD;
-use ticketing_engine::requests::expiries::{Expiry, ExpiryReport};
+use ticketing_engine::requests::statistics::expiries::{Expiry, ExpiryReport};
 use tracing::info;
 
 /// The log target for expired locks. Operators turn it off to keep their keys out of the log, so

@@ -15,7 +15,7 @@ use std::time::Duration;
 use ticketing_auth::visible;
 use ticketing_engine::cluster::health::status::{DISK_FAULT, NodeStatus};
 use ticketing_engine::requests::Counters;
-use ticketing_engine::requests::histogram::Histogram;
+use ticketing_engine::requests::statistics::histogram::Histogram;
 
 /// Explains why a server that is ready and healthy grants nothing.
 const DRAINING: &str = "no new locks are being granted, because an operator has started a drain; \

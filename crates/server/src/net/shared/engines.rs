@@ -4,12 +4,12 @@
 use std::net::SocketAddr;
 use std::time::Duration;
 use ticketing_engine::cluster::node::Node;
-use ticketing_engine::requests::busy_keys::BusyKey;
-use ticketing_engine::requests::clients::ClientInfo;
-use ticketing_engine::requests::expiries::ExpiryReport;
-use ticketing_engine::requests::holders::Holders;
-use ticketing_engine::requests::logins::open::OpenSessions;
-use ticketing_engine::requests::logins::{ForeignKeys, Login, LoginRefusal, TokenId};
+use ticketing_engine::requests::access::logins::open::OpenSessions;
+use ticketing_engine::requests::access::logins::{ForeignKeys, Login, LoginRefusal, TokenId};
+use ticketing_engine::requests::sessions::clients::ClientInfo;
+use ticketing_engine::requests::sessions::holders::Holders;
+use ticketing_engine::requests::statistics::busy_keys::BusyKey;
+use ticketing_engine::requests::statistics::expiries::ExpiryReport;
 use ticketing_engine::requests::{
     Backlog, Counters, Durability, Engine, FinalState, Outgoing, Persisted, Turn,
 };

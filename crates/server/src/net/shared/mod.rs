@@ -29,11 +29,11 @@ use std::task::Waker;
 use std::thread::Thread;
 use std::time::Duration;
 use ticketing_engine::cluster::node::Node;
-use ticketing_engine::requests::busy_keys::BusyKey;
-use ticketing_engine::requests::clients::ClientInfo;
-use ticketing_engine::requests::expiries::ExpiryReport;
-use ticketing_engine::requests::holders::Holders;
-use ticketing_engine::requests::logins::{Login, LoginRefusal, TokenId};
+use ticketing_engine::requests::access::logins::{Login, LoginRefusal, TokenId};
+use ticketing_engine::requests::sessions::clients::ClientInfo;
+use ticketing_engine::requests::sessions::holders::Holders;
+use ticketing_engine::requests::statistics::busy_keys::BusyKey;
+use ticketing_engine::requests::statistics::expiries::ExpiryReport;
 use ticketing_engine::requests::{
     Backlog, Counters, Durability, Engine, FinalState, Outgoing, Persisted, Turn,
 };

@@ -13,7 +13,7 @@ use std::net::SocketAddr;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use ticketing_auth::visible;
 use ticketing_engine::requests::BusyLimit;
-use ticketing_engine::requests::clients::ClientInfo;
+use ticketing_engine::requests::sessions::clients::ClientInfo;
 use tokio::time::sleep;
 use tracing::warn;
 

@@ -10,7 +10,7 @@ use std::net::SocketAddr;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use ticketing_auth::visible;
-use ticketing_engine::requests::logins::ForeignKeys;
+use ticketing_engine::requests::access::logins::ForeignKeys;
 use ticketing_engine::requests::{BusyCount, BusyLimit};
 use ticketing_lock_core::Instant;
 use tracing::warn;

@@ -2,7 +2,7 @@
 
 use crate::limits::{PAGE_BUSY_KEY_COUNT_MAX, PAGE_EVENT_MERGE_TIME};
 use std::sync::{Arc, Mutex, PoisonError};
-use ticketing_engine::requests::clients::ClientInfo;
+use ticketing_engine::requests::sessions::clients::ClientInfo;
 
 /// A period during which acquires of one key timed out or found its queue full.
 #[derive(Clone, Debug, Default)]

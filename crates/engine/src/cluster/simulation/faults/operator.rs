@@ -4,7 +4,7 @@
 //! outranks it, until the operator asks for one. So a drain does not end by itself, and a cancelled
 //! one does not come back, as long as any node remembers the last order.
 
-use crate::cluster::health::drain_request::DrainOutcome;
+use crate::cluster::drain::request::DrainOutcome;
 use crate::cluster::simulation::timeline::tell;
 use crate::cluster::simulation::world::Simulation;
 use crate::cluster::simulation::world::event::Event;

@@ -2,7 +2,7 @@
 
 use crate::cluster::simulation::world::directories::START_MICROSECONDS;
 use crate::cluster::simulation::world::{Process, Simulation};
-use crate::requests::logins::Login;
+use crate::requests::access::logins::Login;
 use crate::requests::tests::rights::{Server, disturbs};
 use crate::requests::{Outgoing, Turn};
 use ticketing_lock_core::{LockTable, SessionId};

@@ -8,7 +8,7 @@ use crate::net::transport::stream::Stream;
 use serde::Serialize;
 use std::io;
 use std::net::SocketAddr;
-use ticketing_engine::requests::clients::ClientInfo;
+use ticketing_engine::requests::sessions::clients::ClientInfo;
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::time::timeout;
 use tracing::info;

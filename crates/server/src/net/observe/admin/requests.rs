@@ -17,7 +17,7 @@ use crate::net::transport::credentials::CredentialStatus;
 use std::io;
 use std::time::Duration;
 use ticketing_engine::cluster::log::old_leases::is_client_key;
-use ticketing_engine::requests::holders::Holders;
+use ticketing_engine::requests::sessions::holders::Holders;
 use ticketing_lock_core::{Holder, KeyState, QueuePlace, Waiter};
 use ticketing_raft_log::Role;
 use ticketing_wire_codec::Token;

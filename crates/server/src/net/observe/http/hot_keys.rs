@@ -11,7 +11,7 @@ use crate::net::shared::Shared;
 use serde::Serialize;
 use std::sync::Arc;
 use ticketing_engine::cluster::log::old_leases::is_client_key;
-use ticketing_engine::requests::holders::Holders;
+use ticketing_engine::requests::sessions::holders::Holders;
 use ticketing_lock_core::{Instant, KeyState, LockTable, QueuePlace};
 use ticketing_wire_codec::limits::WAIT_SECONDS_MAX;
 use tokio::sync::{Semaphore, mpsc, watch};

@@ -10,7 +10,7 @@ use prometheus::proto::{
 };
 use ticketing_engine::cluster::health::status::{NodeStatus, SlotRole};
 use ticketing_engine::requests::Counters;
-use ticketing_engine::requests::histogram::Histogram;
+use ticketing_engine::requests::statistics::histogram::Histogram;
 
 pub(super) fn text(status: &Status) -> String {
     let mut metrics = Metrics::default();

@@ -5,8 +5,8 @@ use super::{Facts, Loaded, ReadFile, RightsError};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use ticketing_auth::{ClientToken, Lookalike, PROOF_SIZE_BYTES, TokenError, TokenList, excerpt};
-use ticketing_engine::requests::logins::{Login, TokenId};
-use ticketing_engine::requests::rights::Rights;
+use ticketing_engine::requests::access::logins::{Login, TokenId};
+use ticketing_engine::requests::access::rights::Rights;
 
 /// Maximum number of warnings about a rights file. Each adds a line to the log and the status.
 const WARNING_COUNT_MAX: usize = 32;

@@ -4,7 +4,7 @@ use super::Current;
 use super::applications::Applications;
 use std::sync::Arc;
 use ticketing_auth::{ClientToken, PROOF_SIZE_BYTES, TokenSet};
-use ticketing_engine::requests::logins::{Login, TokenId};
+use ticketing_engine::requests::access::logins::{Login, TokenId};
 
 /// The tokens from `TICKETING_TOKEN` or `TICKETING_TOKEN_FILE`, and from the rights file. A token
 /// that appears in both sources is restricted to its application's rights.

@@ -4,7 +4,7 @@ use super::Current;
 use super::client_tokens::ClientTokens;
 use std::sync::Arc;
 use ticketing_auth::{PROOF_SIZE_BYTES, TokenSet};
-use ticketing_engine::requests::logins::TokenId;
+use ticketing_engine::requests::access::logins::TokenId;
 
 /// The tokens in `TICKETING_OPERATOR_TOKEN_FILE`. Any that is also a client token is ignored. Both
 /// sets can be reloaded at any time, so they are compared on every use.

@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 use std::mem;
 use std::sync::Arc;
 use ticketing_auth::PeerTokens;
-use ticketing_engine::requests::logins::TokenId;
+use ticketing_engine::requests::access::logins::TokenId;
 
 /// Produces warnings about client tokens that are also configured in another role.
 pub(super) struct Overlap {

@@ -4,7 +4,7 @@
 use super::client_tokens::ClientTokens;
 use std::collections::BTreeMap;
 use std::fmt;
-use ticketing_engine::requests::logins::Login;
+use ticketing_engine::requests::access::logins::Login;
 
 /// Shown as a token's location once it has been removed from the settings or from its application.
 const REMOVED: &str = "removed";

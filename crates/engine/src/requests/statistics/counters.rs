@@ -6,7 +6,7 @@ use ticketing_lock_core::{Contention, Event, EventSink, ExpiredGrant};
 
 /// The suffix of the keys that `--hold-min` and the adapters use to enforce a minimum hold time.
 /// These locks are meant to expire, so the log and the live page leave them out.
-pub(super) const MINIMUM_HOLD_SUFFIX: &[u8] = b"#min";
+pub(crate) const MINIMUM_HOLD_SUFFIX: &[u8] = b"#min";
 
 /// Counters for the status, metrics, the log and tests. In a cluster, an engine only reports an
 /// event if its node proposed the command and has led ever since, so no event is reported twice.

@@ -3,11 +3,11 @@
 //! A key is recorded as soon as an acquire fails, because after a burst its queue may be empty
 //! again by the time anybody looks.
 
-use super::clients::ClientInfo;
-use super::holders::Holders;
 use crate::limits::{
     BUSY_KEY_COUNT_MAX, BUSY_KEY_LOG_COUNT_MAX, BUSY_KEY_PERIOD, BUSY_KEY_TIMEOUT_COUNT_MIN,
 };
+use crate::requests::sessions::clients::ClientInfo;
+use crate::requests::sessions::holders::Holders;
 use std::cmp::Reverse;
 use ticketing_lock_core::{Contention, Holder, Instant};
 use ticketing_wire_codec::limits::{KEY_SIZE_BYTES_MAX, WAIT_SECONDS_MAX};
@@ -86,7 +86,7 @@ impl Default for BusyKeys {
 
 impl BusyKeys {
     #[inline(never)]
-    pub(super) fn record(&mut self, key: &[u8], contention: Contention) {
+    pub(crate) fn record(&mut self, key: &[u8], contention: Contention) {
         // Ignore long waits, whose requests routinely time out and are resent. The protocol doesn't
         // mark those requests, but they ask for the maximum wait.
         if contention.wait_seconds == Some(WAIT_SECONDS_MAX) {
@@ -106,7 +106,7 @@ impl BusyKeys {
     }
 
     /// Looks up the clients of new holders.
-    pub(super) fn identify(&mut self, holders: Holders<'_>) {
+    pub(crate) fn identify(&mut self, holders: Holders<'_>) {
         for busy in self.keys.iter_mut().filter(|busy| busy.client.is_none()) {
             busy.client =
                 busy.holder.map(|grant| holders.of_grant(grant.owner.session, grant.is_long_hold));
@@ -114,7 +114,7 @@ impl BusyKeys {
     }
 
     /// At the end of a period, takes the keys that have to be logged, the busiest first.
-    pub(super) fn take(&mut self, now: Instant) -> Vec<BusyKey> {
+    pub(crate) fn take(&mut self, now: Instant) -> Vec<BusyKey> {
         if self.keys.is_empty() || now < *self.period_end.get_or_insert(now.after(BUSY_KEY_PERIOD))
         {
             return Vec::new();

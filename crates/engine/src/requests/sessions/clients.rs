@@ -6,8 +6,8 @@
 //! disconnected client is forgotten once its session index has been reused, and a complete search
 //! has not found it.
 
-use super::rights::Rights;
 use crate::limits::CLIENT_SEARCH_STEP_COUNT;
+use crate::requests::access::rights::Rights;
 use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv6Addr, SocketAddr};
 use std::sync::Arc;

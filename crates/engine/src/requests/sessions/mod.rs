@@ -1,19 +1,26 @@
 //! The sessions, one per client connection. An idle session's [`SessionState`] holds no buffers.
 
-use super::busy::BusyCounts;
-use super::clients::Clients;
-use super::counters::Unavailable;
-use super::deadlines::{Deadlines, ListLink, ListLinks};
-use super::frozen::{Silence, SkipLog, Uptime};
-use super::logins::{LoginIndex, Logins};
-use super::outgoing::append;
-use super::queue_position::QueueHints;
-use super::rights::Rights;
+pub mod clients;
+pub(super) mod deadlines;
+pub(super) mod frozen;
+pub mod holders;
+pub(super) mod outgoing;
+pub(super) mod queue_position;
+
+use super::access::logins::{LoginIndex, Logins};
+use super::access::rights::Rights;
+use super::statistics::busy::BusyCounts;
+use super::statistics::counters::Unavailable;
 use super::{Backlog, EndReason};
 use crate::limits::{
     FRAME_TIME_MAX, IN_FLIGHT_TOTAL_COUNT_MAX, POOLED_BUFFER_COUNT_MAX,
     POOLED_BUFFER_SIZE_BYTES_MAX, UNREAD_REPLY_TIME_MAX, UNWRITTEN_SIZE_BYTES_MAX,
 };
+use clients::Clients;
+use deadlines::{Deadlines, ListLink, ListLinks};
+use frozen::{Silence, SkipLog, Uptime};
+use outgoing::append;
+use queue_position::QueueHints;
 use slab::Slab;
 use std::sync::Arc;
 use std::time::Duration;

@@ -2,13 +2,13 @@
 
 use super::busy_keys::BusyKeys;
 use super::expiries::Expiries;
-use super::holders::Holders;
+use crate::requests::sessions::holders::Holders;
 use ticketing_lock_core::{Contention, Event, EventSink, ExpiredGrant};
 
 #[derive(Debug, Default)]
 pub(crate) struct KeyLog {
-    pub(super) expiries: Expiries,
-    pub(super) busy_keys: BusyKeys,
+    pub(crate) expiries: Expiries,
+    pub(crate) busy_keys: BusyKeys,
 }
 
 impl KeyLog {

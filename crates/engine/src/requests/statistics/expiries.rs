@@ -1,9 +1,9 @@
 //! Collects the locks that expired without being released, until the server logs them.
 
-use super::clients::ClientInfo;
 use super::counters::MINIMUM_HOLD_SUFFIX;
-use super::holders::Holders;
 use crate::limits::{EXPIRY_LOG_COUNT_MAX, EXPIRY_LOG_PER_SESSION_COUNT_MAX, EXPIRY_LOG_PERIOD};
+use crate::requests::sessions::clients::ClientInfo;
+use crate::requests::sessions::holders::Holders;
 use ticketing_lock_core::{ExpiredGrant, Instant, SessionId};
 use ticketing_wire_codec::limits::KEY_SIZE_BYTES_MAX;
 
@@ -67,7 +67,7 @@ impl Quota {
 
 impl Expiries {
     #[inline(never)]
-    pub(super) fn record(&mut self, first_key: &[u8], grant: ExpiredGrant) {
+    pub(crate) fn record(&mut self, first_key: &[u8], grant: ExpiredGrant) {
         if first_key.ends_with(MINIMUM_HOLD_SUFFIX) {
             return;
         }

@@ -1,8 +1,8 @@
 //! Lists an engine's open sessions by login or application, and ends sessions that seem dead.
 
 use super::Login;
+use crate::requests::access::rights::Rights;
 use crate::requests::locks::Locks;
-use crate::requests::rights::Rights;
 use crate::requests::{EndReason, Engine};
 use ticketing_lock_core::{Instant, SessionId};
 

@@ -8,7 +8,7 @@
 //! a peer's reports have no term (release 0.1.2 or earlier), the node that received the request
 //! issues the order itself.
 
-use super::drain::Drain;
+use super::Drain;
 use crate::cluster::health::peers::Peers;
 use crate::peer::message::{DrainOrder, DrainReport};
 use ticketing_lock_core::Instant;

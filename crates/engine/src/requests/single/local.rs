@@ -1,17 +1,17 @@
 //! The locks of a single server that isn't durable: requests take effect at once.
 
-use super::clients::Clients;
-use super::command::KeyList;
-use super::counters::Counting;
-use super::holders::Holders;
-use super::key_log::{KeyLog, KeyLogging};
-use super::locks::{Admission, Inspect, Locks};
-use super::message::Acquire;
 use super::persisted_limits::{Durability, Persisted, PersistedLimits};
-use super::replies::{Cause, Current, Grants, Replies};
-use super::sessions::Sessions;
-use super::{Counters, EngineSettings};
 use crate::limits::{DUE_COUNT_PER_TURN_MAX, LEAVING_COUNT_PER_TURN_MAX, SKIP_COUNT_PER_TURN_MAX};
+use crate::requests::command::KeyList;
+use crate::requests::locks::{Admission, Inspect, Locks};
+use crate::requests::message::Acquire;
+use crate::requests::replies::{Cause, Current, Grants, Replies};
+use crate::requests::sessions::Sessions;
+use crate::requests::sessions::clients::Clients;
+use crate::requests::sessions::holders::Holders;
+use crate::requests::statistics::counters::Counting;
+use crate::requests::statistics::key_log::{KeyLog, KeyLogging};
+use crate::requests::{Counters, EngineSettings};
 use std::collections::VecDeque;
 use std::time::Duration;
 use ticketing_lock_core::{Command, Instant, Lease, LockTable, Owner, SessionId};

@@ -4,8 +4,8 @@
 //! The lease limit is raised before a longer lease is granted, and lowered when no lease that long
 //! has been used for a while. Tokens are reserved in blocks.
 
-use super::locks::Admission;
 use crate::limits::{LEASE_MEMORY_TIME, LEASE_REVIEW_PAUSE, TOKEN_BLOCK_SIZE, TOKEN_MARGIN};
+use crate::requests::locks::Admission;
 use ticketing_lock_core::Instant;
 use ticketing_wire_codec::ErrorCode;
 

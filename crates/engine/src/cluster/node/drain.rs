@@ -1,10 +1,8 @@
-//! A node's handling of drains. `health/drain.rs` explains why the scheme is safe.
+//! A node's handling of drains. `drain/mod.rs` explains why the scheme is safe.
 
 use super::Node;
-use crate::cluster::health::drain::DrainWait;
-use crate::cluster::health::drain_request::{
-    DrainOutcome, DrainRequest, Lead, next_order, order_for,
-};
+use crate::cluster::drain::DrainWait;
+use crate::cluster::drain::request::{DrainOutcome, DrainRequest, Lead, next_order, order_for};
 use crate::cluster::health::peers::Peer;
 use crate::cluster::membership::member::Member;
 use crate::peer::message::{DrainOrder, DrainReport, MemberReport};

@@ -3,11 +3,13 @@
 //! Drains aren't recorded in the log, because a new kind of entry would prevent downgrades.
 //! Instead, each node keeps the latest *order* to start or cancel a drain in memory, repeats it in
 //! its reports, and adopts any newer order. A draining node sends its order at the start of every
-//! link, so a restarted peer starts draining before it can get that node's vote. `drain_request.rs`
+//! link, so a restarted peer starts draining before it can get that node's vote. `request.rs`
 //! explains how orders are issued.
 //!
 //! Only a node that isn't draining yet can admit an acquire. So no lock can be held once every node
 //! has been *idle* during the drain, with all its entries applied and an empty lock table.
+
+pub mod request;
 
 use crate::cluster::health::peers::{Peer, Peers, PeriodicReport};
 use crate::cluster::log::old_leases::OldLeases;

@@ -1,7 +1,7 @@
 //! Finds the client behind a grant or a waiter.
 
+use super::Sessions;
 use super::clients::{ClientInfo, Clients};
-use super::sessions::Sessions;
 use ticketing_lock_core::SessionId;
 
 /// Looks up clients, first among this server's own sessions, and then among the sessions recorded

@@ -1,0 +1,8 @@
+//! What the engine collects for the server's metrics and log.
+
+pub(super) mod busy;
+pub mod busy_keys;
+pub(crate) mod counters;
+pub mod expiries;
+pub mod histogram;
+pub(crate) mod key_log;
