@@ -11,6 +11,8 @@ const BEGIN: &str =
 const END: &str = "<!-- libraries:end -->";
 const HANDBOOK_PAGE: &str = "docs/src/benchmarks.md";
 const README: &str = "README.md";
+/// The table rounds this ratio to 1.00, so only a lower one is called slower.
+const EVEN_RATIO_MIN: f64 = 0.995;
 
 pub(super) struct Figures {
     pub(super) ours: Speeds,
@@ -29,6 +31,10 @@ pub(super) struct Line {
 impl Line {
     pub(super) fn is_good(&self) -> bool {
         self.outcome.as_ref().is_ok_and(|figures| figures.load.is_steady())
+    }
+
+    fn ratio(&self, column: usize) -> Option<f64> {
+        self.outcome.as_ref().ok()?.ratio(column)
     }
 }
 
@@ -93,11 +99,11 @@ pub(super) fn tables(lines: &[Line], redis_version: &str, plan: &Plan) -> String
     )
 }
 
-/// Gives the median and the range of the ratios over all languages, for one caller and for 16.
+/// Gives the median and the range of the ratios over all languages, for one caller and for 16,
+/// and names the libraries that are slower than their peers.
 pub(super) fn headline(lines: &[Line]) -> String {
     let [(one, one_range), (many, many_range)] = [0, 2].map(|column| {
-        let ratio = |line: &Line| line.outcome.as_ref().ok()?.ratio(column);
-        let ratios: Vec<f64> = lines.iter().filter_map(ratio).collect();
+        let ratios: Vec<f64> = lines.iter().filter_map(|line| line.ratio(column)).collect();
         let lowest = ratios.iter().copied().fold(f64::INFINITY, f64::min);
         let highest = ratios.iter().copied().fold(0.0, f64::max);
         (median(ratios), format!("{lowest:.2} to {highest:.2}"))
@@ -107,8 +113,43 @@ pub(super) fn headline(lines: &[Line]) -> String {
         "Compared with each language's usual Redis lock, \
          [our libraries]({HANDBOOK_PAGE}#libraries) are {one:.1} times as fast with one caller, \
          and {many:.1} times with 16. Those are medians: depending on the language, the ratio \
-         ranges from {one_range} with one caller, and from {many_range} with 16."
+         ranges from {one_range} with one caller, and from {many_range} with 16.{}{}",
+        slower_libraries(lines, 0, "one caller"),
+        slower_libraries(lines, 2, "16 callers"),
     )
+}
+
+/// Returns a sentence with a leading space, or nothing if no library is slower in this column.
+fn slower_libraries(lines: &[Line], column: usize, callers: &str) -> String {
+    let names: Vec<&str> = lines
+        .iter()
+        .filter(|line| line.ratio(column).is_some_and(|ratio| ratio < EVEN_RATIO_MIN))
+        .map(|line| name_in_prose(&line.language))
+        .collect();
+    match names.as_slice() {
+        [] => String::new(),
+        [only] => format!(" With {callers}, {only} is slower than its Redis lock."),
+        [others @ .., last] => {
+            let others = others.join(", ");
+            format!(" With {callers}, {others} and {last} are slower than their Redis locks.")
+        }
+    }
+}
+
+fn name_in_prose(language: &str) -> &str {
+    match language {
+        "c" => "C",
+        "cpp" => "C++",
+        "csharp" => "C#",
+        "go" => "Go",
+        "java" => "Java",
+        "javascript" => "JavaScript",
+        "python" => "Python with asyncio",
+        "python-blocking" => "blocking Python",
+        "ruby" => "Ruby",
+        "rust" => "Rust",
+        other => other,
+    }
 }
 
 /// Fails if [`update_documents`] would find no place to write.
@@ -198,6 +239,24 @@ mod tests {
         ] {
             assert!(text.contains(part), "{part} in {text}");
         }
+    }
+
+    #[test]
+    fn the_headline_names_every_library_that_is_slower() {
+        let lines = [
+            line("go", [999, 500, 2_000, 500], Some([1_000; 4])),
+            line("cpp", [100; 4], None),
+            line("python-blocking", [940, 950, 3_000, 8_000], Some([1_000; 4])),
+            line("ruby", [450, 540, 900, 1_200], Some([1_000; 4])),
+            line("c", [890, 810, 2_000, 1_300], Some([1_000; 4])),
+        ];
+        let text = headline(&lines);
+        let end = "with 16. With one caller, blocking Python, Ruby and C are slower than their \
+                   Redis locks. With 16 callers, Ruby is slower than its Redis lock.";
+        assert!(text.ends_with(end), "{text}");
+
+        let text = headline(&lines[..2]);
+        assert!(text.ends_with("with 16."), "{text}");
     }
 
     #[test]
