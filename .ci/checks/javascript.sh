@@ -12,7 +12,7 @@ npm run --silent lint
 scripts/public-api.sh
 npm test
 npm --prefix frameworks test
-../scripts/run_examples.py . test/released/*.md
+../scripts/run_examples.py . adapters/README.md test/released/*.md
 
 # The adapter for node-cron is a package of its own too.
 node-cron/build.sh
