@@ -221,7 +221,7 @@ pub(super) const OF_DISKS: &[Mutant] = &[
         name: "running-time-recorded-too-rarely",
         package: ENGINE,
         file: "cluster/disk/journal.rs",
-        right: "replica.table().grant_count() > 0",
+        right: "own.replica.table().grant_count() > 0",
         wrong: "false",
     },
     Mutant {
