@@ -161,6 +161,12 @@ def defined_exit_codes() -> Iterator[str]:
                 yield f"{program}: exit code {name} = {code}"
 
 
+def log_targets() -> Iterator[str]:
+    """`cargo xtask tidy` checks that the server's log statements use no others."""
+    text = (CRATES / "server/src/log_targets.rs").read_text(encoding="utf-8")
+    return (f"{SERVER}: log target {name}" for name in re.findall(r'&str =\s+"(.+)";', text))
+
+
 def exit_codes(programs: Programs, cases: dict[str, tuple[str, Variables]]) -> Iterator[str]:
     for case, (line, variables) in cases.items():
         yield f"{line.split()[0]}: exits with {programs.run(line, variables).returncode} {case}"
@@ -354,7 +360,7 @@ def main() -> None:
         entries = {*flags(programs, SERVER), *flags(programs, CLIENT), *hidden_flags(programs)}
         entries |= set(shared_flags(programs, entries))
         entries |= {*defined_exit_codes(), *single(programs), *cluster(programs)}
-        entries |= {*dev(programs), *written_files(programs)}
+        entries |= {*dev(programs), *written_files(programs), *log_targets()}
     print(*sorted(entries), sep="\n")
 
 

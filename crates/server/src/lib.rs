@@ -29,6 +29,7 @@ pub mod clock;
 mod commands;
 pub mod config;
 pub mod limits;
+mod log_targets;
 pub mod net;
 #[expect(unsafe_code, reason = "it makes the system calls")]
 mod os;

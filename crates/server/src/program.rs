@@ -6,6 +6,7 @@ use crate::commands::{
 };
 use crate::config::{self, LogFormat, Reading, Settings};
 use crate::limits::LOG_FLUSH_TIME_MAX;
+use crate::log_targets;
 use crate::net::{End, Server, StartError, runtime};
 use crate::os::child::Inherited;
 use crate::os::container;
@@ -192,7 +193,7 @@ fn start(
     raise_file_limit(settings.max_connections);
     let threads = settings.thread_count();
     log_limits(settings, threads);
-    settings.warnings().iter().for_each(|warning| warn!("{warning}"));
+    settings.warnings().iter().for_each(|warning| warn!(target: log_targets::PROGRAM, "{warning}"));
     memory::set_limit(settings.memory_limit);
 
     let runtime = runtime(threads).map_err(|error| {
@@ -210,6 +211,7 @@ fn start(
 /// Logs the effective limits, which may differ from what the operator meant to configure.
 fn log_limits(settings: &Settings, threads: usize) {
     info!(
+        target: log_targets::PROGRAM,
         version = env!("CARGO_PKG_VERSION"),
         threads,
         connections = ConnectionLimits::new(settings.max_connections).authenticated,
@@ -224,6 +226,7 @@ async fn serve(settings: &Settings) -> Result<ExitCode, Box<dyn std::error::Erro
     // This isn't a warning, because listening on loopback is correct for a sidecar.
     if settings.has_default_address() && container::is_inside() {
         info!(
+            target: log_targets::PROGRAM,
             "the server is listening on this container's loopback address, which cannot be reached \
              through a published port; to accept outside clients, set \
              TICKETING_LISTEN=0.0.0.0:5225 and a client token"

@@ -154,7 +154,7 @@ fn mentions(text: &str) -> Vec<Mention<'_>> {
 }
 
 /// Words, `::` and single characters outside of comments and strings, each with its line's index.
-fn tokens(code: &str) -> Vec<(usize, &str)> {
+pub(super) fn tokens(code: &str) -> Vec<(usize, &str)> {
     let is_word = |c: char| c.is_alphanumeric() || c == '_';
     let (mut tokens, mut index, mut rest) = (Vec::new(), 0, code);
     while let Some(first) = rest.chars().next() {

@@ -6,6 +6,7 @@ mod files;
 mod guarantees;
 mod imports;
 mod layers;
+mod log_targets;
 mod manifests;
 mod modules;
 mod types;
@@ -32,6 +33,7 @@ const RULES: &[(&str, Rule)] = &[
     ("files begin with a description and are formatted", files::check),
     ("guarantees exist and have tests", guarantees::check),
     ("imports run in one direction", layers::check),
+    ("log statements name a listed target", log_targets::check),
     ("every Rust file belongs to a crate", modules::check),
     ("documents match the manifests", manifests::check),
     ("a type's methods lie in a handful of files", types::check),

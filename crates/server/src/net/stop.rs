@@ -4,6 +4,7 @@ use super::persist::disk::Disk;
 use super::shared::Shared;
 use super::transport::linger::Lingering;
 use crate::limits::STOP_READ_TIME_MAX;
+use crate::log_targets;
 use std::time::Duration;
 use tokio::sync::mpsc::Receiver;
 use tokio::time::{self, Instant};
@@ -36,7 +37,11 @@ pub(super) async fn end_sessions(
     shared.shut_down();
     let unread_count = wait_for_sessions(shared, all_ended, limits).await;
     if unread_count > 0 {
-        warn!(sessions = unread_count, "stopped before clients had read all replies");
+        warn!(
+            target: log_targets::STOP,
+            sessions = unread_count,
+            "stopped before clients had read all replies"
+        );
     }
 
     let closed = time::timeout_at(limits.next_deadline(), lingering.end());

@@ -1,5 +1,6 @@
 //! Runs the command of `dev -- COMMAND`, forwards signals to it, and kills it if this process dies.
 
+use crate::log_targets;
 use crate::os::system::{has_terminal, is_signal_ignored};
 use libc::{SIGHUP, SIGINT, SIGQUIT, SIGTERM, SIGUSR1, SIGUSR2};
 use rustix::process::{self, Pid, Resource, Rlimit, Signal};
@@ -77,9 +78,13 @@ impl Launcher {
         }
 
         let watcher = Watcher::start()
-            .inspect_err(
-                |error| warn!(%error, "cannot run /bin/sh, so the command may outlive `dev`"),
-            )
+            .inspect_err(|error| {
+                warn!(
+                    target: log_targets::CHILD,
+                    %error,
+                    "cannot run /bin/sh, so the command may outlive `dev`"
+                )
+            })
             .ok();
         let mut input = watcher.as_ref().map(|watcher| watcher.input.try_clone()).transpose()?;
         let prepare = move || {

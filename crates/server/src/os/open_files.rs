@@ -1,6 +1,7 @@
 //! The limit on open files, and how it is divided between the kinds of connections.
 
 use crate::limits::{DESCRIPTOR_RESERVE_COUNT, LINGER_COUNT_MAX, UNAUTHENTICATED_COUNT_MAX};
+use crate::log_targets;
 use crate::os::system::{file_limit, raise_to};
 use tracing::warn;
 
@@ -47,6 +48,7 @@ pub fn raise_file_limit(max_connections: u32) {
     match raise_to(needed) {
         Ok(limit) if authenticated(limit) == max_connections => {}
         Ok(limit) => warn!(
+            target: log_targets::OPEN_FILES,
             limit,
             needed,
             connections = authenticated(limit),
@@ -55,6 +57,7 @@ pub fn raise_file_limit(max_connections: u32) {
              the setting"
         ),
         Err(error) => warn!(
+            target: log_targets::OPEN_FILES,
             %error,
             needed,
             "cannot read or raise the open file limit; raise it before starting the server (ulimit \

@@ -1,5 +1,6 @@
 //! Sends readiness, watchdog and shutdown notifications to systemd, as described in `sd_notify(3)`.
 
+use crate::log_targets;
 use std::env;
 use std::ffi::OsStr;
 use std::io;
@@ -26,8 +27,12 @@ pub(crate) fn notify_ready() {
     if let Some(socket) = env::var_os(VARIABLE)
         && let Err(error) = send(&socket, b"READY=1")
     {
-        warn!(%error, "cannot notify the service manager that the server is listening; check \
-                       {VARIABLE}");
+        warn!(
+            target: log_targets::SERVICE_MANAGER,
+            %error,
+            "cannot notify the service manager that the server is listening; check \
+                       {VARIABLE}"
+        );
     }
 }
 
@@ -49,7 +54,11 @@ pub(crate) async fn keep_alive<T>(use_engine: impl Fn() -> T) {
     let sender = match sender() {
         Ok(sender) => sender,
         Err(error) => {
-            return warn!(%error, "cannot notify the systemd watchdog; try raising LimitNOFILE=");
+            return warn!(
+                target: log_targets::SERVICE_MANAGER,
+                %error,
+                "cannot notify the systemd watchdog; try raising LimitNOFILE="
+            );
         }
     };
     loop {

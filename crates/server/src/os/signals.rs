@@ -1,5 +1,6 @@
 //! The signals that a server handles.
 
+use crate::log_targets;
 use crate::os::system::{has_terminal, ignore_signal, is_signal_ignored};
 use std::future::poll_fn;
 use std::io;
@@ -79,6 +80,7 @@ pub(crate) async fn any(signals: &mut [Signal]) {
 pub(crate) async fn until_stop(stops: &mut [Signal]) {
     if next(stops).await == SignalKind::hangup() {
         warn!(
+            target: log_targets::SIGNALS,
             "SIGHUP stops this server, because it was started from a terminal; to make SIGHUP \
              reload tokens and certificates instead, start it with nohup or as a service"
         );

@@ -1,6 +1,7 @@
 //! Handles a slow startup caused by an unresponsive disk.
 
 use crate::limits::{DISK_TIME_MAX, STOPPED_START_TIME_MAX};
+use crate::log_targets;
 use crate::os::signals::{self, Signal};
 use std::sync::mpsc::{Receiver, RecvTimeoutError, channel};
 use std::time::Duration;
@@ -23,11 +24,13 @@ pub(crate) fn report_delay<T>(mut stop: Vec<Signal>, step: impl FnOnce() -> T) -
             return;
         }
         warn!(
+            target: log_targets::START_DELAY,
             "still starting: waiting for the disk of TICKETING_STATE_DIR, or the disk with the \
              token and certificate files; if this continues, check that the disk is responding"
         );
         if is_stopped_before(&end, &mut stop) {
             warn!(
+                target: log_targets::START_DELAY,
                 "told to stop; exiting unless startup finishes within {STOPPED_START_TIME_MAX:?}"
             );
             if lasts(&end, STOPPED_START_TIME_MAX) {

@@ -9,6 +9,7 @@ mod plan;
 
 use crate::commands::output::print_in_background;
 use crate::config::{self, Settings};
+use crate::log_targets;
 use crate::net::{End, Server};
 use crate::os::child::{Inherited, Launcher};
 use crate::os::parent::Parent;
@@ -76,7 +77,12 @@ pub(crate) async fn serve(
     parent: Parent,
     inherited: Inherited,
 ) -> Result<ExitCode, Box<dyn Error>> {
-    config::ignored_by_dev(env::args_os(), env::var_os).for_each(|warning| warn!("{warning}"));
+    config::ignored_by_dev(env::args_os(), env::var_os).for_each(|warning| {
+        warn!(
+            target: log_targets::DEV,
+            "{warning}"
+        )
+    });
     let fault = |error| format!("cannot handle signals: {error}; raise the open file limit");
 
     if let Some((program, program_arguments)) = arguments.command.split_first() {
@@ -187,6 +193,7 @@ async fn caller_gone(parent: Parent, input: Option<oneshot::Receiver<Infallible>
     tokio::select! {
         Some(()) = input_end => {}
         () = parent.ended(), if !is_watched || io::stdin().is_terminal() => warn!(
+            target: log_targets::DEV,
             "`dev` is stopping because the process that started it has exited; keep that process \
              running, or use `dev -- COMMAND` or --stop-with-input"
         ),

@@ -7,6 +7,7 @@ use crate::commands::certificates::hosts_of_server;
 use crate::commands::random::{random, token};
 use crate::commands::url::Url;
 use crate::config::Settings;
+use crate::log_targets;
 use crate::net::{ReservedPorts, check_admin_socket};
 use base16ct::lower::encode_string as hex;
 use std::error::Error;
@@ -43,8 +44,13 @@ impl Plan {
             let socket = directory.join(&format!("admin-{slot}"));
             // The path may be too long for a Unix socket. Tests don't need the admin socket, so run
             // without it in that case.
-            let usable =
-                check_admin_socket(&socket).inspect_err(|error| info!(%error, "no admin socket"));
+            let usable = check_admin_socket(&socket).inspect_err(|error| {
+                info!(
+                    target: log_targets::DEV_PLAN,
+                    %error,
+                    "no admin socket"
+                )
+            });
             plan.servers.push(Settings {
                 listen: vec![plan.ports.reserve()?],
                 http_listen: Some((Ipv4Addr::LOCALHOST, 0).into()),

@@ -9,6 +9,7 @@ mod requests;
 use crate::admin::place;
 use crate::config::Settings;
 use crate::limits::{ACCEPT_PAUSE, ADMIN_CONNECTION_COUNT_MAX, ADMIN_SOCKET_CHECK_PAUSE};
+use crate::log_targets;
 use crate::net::shared::Shared;
 use crate::net::transport::credentials::CredentialStatus;
 use crate::os::admin_socket::{self, Listener};
@@ -74,7 +75,7 @@ impl Admin {
         let path = place::default_path(settings)?;
         let fail = |error| AdminError { path: path.clone(), error, remedy: DEFAULT_REMEDY };
         let admin = place::prepare(&path).map_err(fail).and_then(|()| Self::bind(&path));
-        admin.inspect_err(|error| info!(%error, "no admin socket")).ok()
+        admin.inspect_err(|error| info!(target: log_targets::ADMIN, %error, "no admin socket")).ok()
     }
 
     /// Accepts and answers connections for ever, and recreates the socket if its file is removed.
@@ -93,9 +94,16 @@ impl Admin {
                 Some(()) = removals.recv() => {
                     let restored = self.restore();
                     match &restored {
-                        Ok(()) => info!("the admin socket was removed, and has been recreated"),
+                        Ok(()) => info!(
+                            target: log_targets::ADMIN,
+                            "the admin socket was removed, and has been recreated"
+                        ),
                         Err(_) if has_warned => {}
-                        Err(error) => warn!(%error, "cannot recreate the admin socket; retrying"),
+                        Err(error) => warn!(
+                            target: log_targets::ADMIN,
+                            %error,
+                            "cannot recreate the admin socket; retrying"
+                        ),
                     }
                     has_warned = restored.is_err();
                     continue;
@@ -114,7 +122,11 @@ impl Admin {
                     });
                 }
                 Err(error) => {
-                    warn!(%error, "cannot accept connections on the admin socket; trying again");
+                    warn!(
+                        target: log_targets::ADMIN,
+                        %error,
+                        "cannot accept connections on the admin socket; trying again"
+                    );
                     tokio::time::sleep(ACCEPT_PAUSE).await;
                 }
             }
@@ -149,7 +161,11 @@ fn watch_for_removal(path: PathBuf) -> mpsc::Receiver<()> {
         }
     };
     if let Err(error) = thread::Builder::new().name("admin socket".into()).spawn(watch) {
-        warn!(%error, "cannot start a thread, so a removed admin socket will not be recreated");
+        warn!(
+            target: log_targets::ADMIN,
+            %error,
+            "cannot start a thread, so a removed admin socket will not be recreated"
+        );
     }
     removals
 }

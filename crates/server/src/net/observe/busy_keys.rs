@@ -1,7 +1,7 @@
 //! Logs the busiest of the keys for which acquires have timed out or found the queue full.
 
-use super::expiries;
 use crate::clock::unix_milliseconds;
+use crate::log_targets;
 use crate::net::shared::Shared;
 use crate::net::shared::overloads::Overload;
 use std::sync::Arc;
@@ -15,7 +15,7 @@ pub(crate) fn log(shared: &Shared) {
         let BusyKey { timeout_count, refusal_count, waiter_count, holder: grant, .. } = busy;
         let holder = busy.client.unwrap_or_default();
         info!(
-            target: expiries::TARGET,
+            target: log_targets::EXPIRIES,
             key = &*key,
             timeouts = timeout_count,
             refusals = refusal_count,

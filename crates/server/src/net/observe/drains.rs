@@ -2,6 +2,7 @@
 //! `drain` command.
 
 use crate::limits::DRAIN_LOG_PAUSE;
+use crate::log_targets;
 use ticketing_lock_core::Instant;
 use tracing::{info, warn};
 
@@ -15,12 +16,13 @@ impl DrainLog {
     pub(crate) fn update(&mut self, is_draining: bool, now: Instant) {
         if !is_draining {
             if self.logged.take().is_some() {
-                info!("the drain has ended");
+                info!(target: log_targets::DRAINS, "the drain has ended");
             }
         } else if self.logged.is_none_or(|(_, last)| last.until(now) >= DRAIN_LOG_PAUSE) {
             let first = self.logged.map_or(now, |(first, _)| first);
             self.logged = Some((first, now));
             warn!(
+                target: log_targets::DRAINS,
                 seconds = first.until(now).as_secs(),
                 "draining: nothing new is granted until `ticketing-server drain --cancel`; ask \
                  whoever started the drain before you cancel it"

@@ -1,19 +1,17 @@
-//! Logs the locks that have expired. Operators filter these lines by the path of this module.
+//! Logs the locks that have expired.
 
+use crate::log_targets;
 use crate::net::shared::Shared;
 use ticketing_engine::limits::EXPIRY_LOG_PERIOD;
 use ticketing_engine::requests::statistics::expiries::{Expiry, ExpiryReport};
 use tracing::info;
-
-/// The log target for expired locks. Operators turn it off to keep their keys out of the log, so
-/// messages about busy keys use it too.
-pub(super) const TARGET: &str = module_path!();
 
 /// Logs the expiries since the last call. The logger quotes and escapes strings such as keys.
 pub(crate) fn log(shared: &Shared) {
     let ExpiryReport { expiries, omitted_count } = shared.take_expiries();
     for expiry @ Expiry { grant, client, .. } in &expiries {
         info!(
+            target: log_targets::EXPIRIES,
             key = &*String::from_utf8_lossy(expiry.key()),
             // Log the token as a string, because most JSON parsers would round such a large number.
             token = %grant.token,
@@ -31,6 +29,7 @@ pub(crate) fn log(shared: &Shared) {
     if omitted_count > 0 {
         let seconds = EXPIRY_LOG_PERIOD.as_secs();
         info!(
+            target: log_targets::EXPIRIES,
             count = omitted_count,
             "more locks have expired in the last {seconds} s, too many to log"
         );

@@ -1,5 +1,6 @@
 //! Logs frozen clients, whose waiters were skipped because the client had been silent for too long.
 
+use crate::log_targets;
 use crate::net::shared::Shared;
 use tracing::warn;
 
@@ -7,6 +8,7 @@ use tracing::warn;
 pub(crate) fn log(shared: &Shared) {
     for (client, silence) in shared.take_skipped() {
         warn!(
+            target: log_targets::FROZEN,
             name = client.name.as_deref(),
             application = client.application(),
             client = client.address.map(display),

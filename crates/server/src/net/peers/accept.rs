@@ -8,6 +8,7 @@ use super::limits::{
     UNAUTHENTICATED_PEER_COUNT_MAX,
 };
 use super::{PeerStream, Peers, snapshot};
+use crate::log_targets;
 use crate::net::transport::socket::Socket;
 use crate::net::transport::unauthenticated::{Displaced, Place, UnauthenticatedConnections};
 use crate::net::transport::{listener, tls};
@@ -53,7 +54,11 @@ async fn accept_one(
 ) {
     let authenticated = tokio::select! {
         authenticated = authenticate(&peers, stream, &mut place) => authenticated,
-        _ = displaced => return debug!(%address, "peer handshake dropped for a newer one"),
+        _ = displaced => return debug!(
+            target: log_targets::PEER_ACCEPT,
+            %address,
+            "peer handshake dropped for a newer one"
+        ),
     };
 
     match authenticated {
@@ -62,11 +67,16 @@ async fn accept_one(
             // Continue in a new task, so that this task's handshake state is freed.
             tokio::spawn(async move { serve(&peers, stream, hello).await });
         }
-        Err(Refusal::Io(error)) => debug!(%address, %error, "peer handshake failed"),
+        Err(Refusal::Io(error)) => debug!(
+            target: log_targets::PEER_ACCEPT,
+            %address,
+            %error,
+            "peer handshake failed"
+        ),
         Err(refusal) => {
             let refusal = refusal.to_string();
             if refusal_log.should_log(address, &refusal, peers.shared.now()) {
-                warn!(%address, "peer refused: {refusal}");
+                warn!(target: log_targets::PEER_ACCEPT, %address, "peer refused: {refusal}");
             }
         }
     }
@@ -130,11 +140,16 @@ async fn serve(peers: &Peers, mut stream: Box<dyn PeerStream>, hello: DialerHell
     let DialerHello { from_slot: slot, incarnation, .. } = hello;
     if hello.purpose == Purpose::Snapshot {
         match snapshot::receive(peers, slot, incarnation, &mut *stream).await {
-            Ok(size) => info!(slot, size, "snapshot received"),
+            Ok(size) => info!(target: log_targets::PEER_ACCEPT, slot, size, "snapshot received"),
             Err(error) if peers.violation_warning.allows(peers.shared.now()) => {
-                warn!(slot, %error, "cannot receive snapshot");
+                warn!(target: log_targets::PEER_ACCEPT, slot, %error, "cannot receive snapshot");
             }
-            Err(error) => debug!(slot, %error, "cannot receive snapshot"),
+            Err(error) => debug!(
+                target: log_targets::PEER_ACCEPT,
+                slot,
+                %error,
+                "cannot receive snapshot"
+            ),
         }
         return;
     }
@@ -145,9 +160,14 @@ async fn serve(peers: &Peers, mut stream: Box<dyn PeerStream>, hello: DialerHell
     let error = read(peers, slot, incarnation, stream).await;
     let is_broken = error.kind() == io::ErrorKind::InvalidData;
     if is_broken && peers.violation_warning.allows(peers.shared.now()) {
-        warn!(slot, %error, "peer violated the protocol; closing its link");
+        warn!(
+            target: log_targets::PEER_ACCEPT,
+            slot,
+            %error,
+            "peer violated the protocol; closing its link"
+        );
     } else {
-        debug!(slot, %error, "link from peer closed");
+        debug!(target: log_targets::PEER_ACCEPT, slot, %error, "link from peer closed");
     }
 
     if peers.links.closed(slot, incarnation) {

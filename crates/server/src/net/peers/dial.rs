@@ -6,6 +6,7 @@ use super::limits::{
     REDIAL_PAUSE, SPARE_FRAMES_SIZE_BYTES_MAX,
 };
 use super::{PeerStream, Peers, route};
+use crate::log_targets;
 use crate::net::shared::link_faults::LinkFault;
 use crate::os::tcp;
 use bytes::Buf;
@@ -25,13 +26,13 @@ pub(super) async fn maintain_link(peers: Arc<Peers>, slot: u8) {
     loop {
         match open(&peers, slot, Purpose::Messages).await {
             Ok((stream, process)) => {
-                info!(slot, "connected to peer");
+                info!(target: log_targets::PEER_DIAL, slot, "connected to peer");
                 last_refusal.clear();
                 peers.shared.link_faults.set(slot, Ok(()));
                 peers.shared.cluster(|engine, _| engine.set_link(slot, Some(process)));
 
                 let error = run_link(&peers, slot, stream).await;
-                debug!(slot, %error, "disconnected from peer");
+                debug!(target: log_targets::PEER_DIAL, slot, %error, "disconnected from peer");
                 peers.shared.cluster(|engine, now| {
                     engine.set_link(slot, None);
                     engine.peer_closed(slot, process.incarnation, now);
@@ -42,7 +43,12 @@ pub(super) async fn maintain_link(peers: Arc<Peers>, slot: u8) {
                 let refusal = refusal.to_string();
                 if refusal != last_refusal {
                     let address = peers.config.peer_address(slot);
-                    warn!(slot, address, "cannot connect to peer: {refusal}");
+                    warn!(
+                        target: log_targets::PEER_DIAL,
+                        slot,
+                        address,
+                        "cannot connect to peer: {refusal}"
+                    );
                     peers
                         .shared
                         .link_faults

@@ -36,9 +36,6 @@ use tokio::task::JoinSet;
 trait PeerStream: AsyncRead + AsyncWrite + Send + Unpin {}
 impl<T: AsyncRead + AsyncWrite + Send + Unpin> PeerStream for T {}
 
-/// The log target of the lines about this node's state. Operators filter by it.
-const TARGET: &str = module_path!();
-
 /// How often the node polls for changes that have no event, and refreshes its reported settings.
 const REPORT_PAUSE: Duration = Duration::from_millis(500);
 

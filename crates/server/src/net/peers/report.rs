@@ -1,7 +1,8 @@
 //! Logs what happens to a cluster node: its events, and the conditions that only time makes true,
 //! such as a peer that has been missing for a while.
 
-use super::{REPORT_PAUSE, TARGET};
+use super::REPORT_PAUSE;
+use crate::log_targets;
 use crate::net::shared::Shared;
 use crate::net::shared::cut_off::CutOffLog;
 use crate::net::transport::change_log::ChangeLog;
@@ -71,7 +72,7 @@ impl Reporter<'_> {
                     Origin::Admitted => "the leader has admitted it",
                     Origin::Resumed => "it has resumed from its state directory",
                 };
-                info!(target: TARGET, "this node is {node}: {how}");
+                info!(target: log_targets::NODE_STATE, "this node is {node}: {how}");
             }
             NodeEvent::Leadership { node, role, term, leader, handed_over_by } => {
                 let how = match (role, handed_over_by) {
@@ -89,12 +90,20 @@ impl Reporter<'_> {
             }
             NodeEvent::SnapshotInstalled { .. } => self.members.log_snapshot(status, now),
             NodeEvent::SteppingDown(reason) => self.step_downs.add(now, move |skipped| {
-                warn!(target: TARGET, skipped, "this leader steps down, because {reason}");
+                warn!(
+                    target: log_targets::NODE_STATE,
+                    skipped,
+                    "this leader steps down, because {reason}"
+                );
             }),
             NodeEvent::DiskFailing(reason) => self.disk.update(Some(reason), now),
             NodeEvent::DiskRecovered => self.disk.update(None, now),
             NodeEvent::Dropped(skipped) => {
-                warn!(target: TARGET, skipped, "this node's state changed too fast to be logged");
+                warn!(
+                    target: log_targets::NODE_STATE,
+                    skipped,
+                    "this node's state changed too fast to be logged"
+                );
             }
         }
     }
@@ -114,13 +123,13 @@ impl Reporter<'_> {
 
         match (status.old_leases, self.has_old_leases) {
             (Some(leases), false) if leases.is_foreign() => {
-                warn!(target: TARGET, "waiting for {leases}");
+                warn!(target: log_targets::NODE_STATE, "waiting for {leases}");
             }
             (Some(leases), false) => warn!(
-                target: TARGET,
+                target: log_targets::NODE_STATE,
                 "the cluster has lost its locks and is starting over; waiting for {leases}"
             ),
-            (None, true) => info!(target: TARGET, "the old leases have expired"),
+            (None, true) => info!(target: log_targets::NODE_STATE, "the old leases have expired"),
             _ => {}
         }
         self.has_old_leases = status.old_leases.is_some();
@@ -155,9 +164,9 @@ impl StateLog {
 
         let line = format!("{state}{how}{problems}");
         self.lines.add(now, move |skipped| match level {
-            Level::ERROR => error!(target: TARGET, skipped, "{line}"),
-            Level::WARN => warn!(target: TARGET, skipped, "{line}"),
-            _ => info!(target: TARGET, skipped, "{line}"),
+            Level::ERROR => error!(target: log_targets::NODE_STATE, skipped, "{line}"),
+            Level::WARN => warn!(target: log_targets::NODE_STATE, skipped, "{line}"),
+            _ => info!(target: log_targets::NODE_STATE, skipped, "{line}"),
         });
     }
 }
@@ -173,7 +182,14 @@ impl MembersLog {
     fn log(&mut self, change: &str, status: &NodeStatus, now: Instant) {
         let line = format!("the members have changed: {change}");
         let members = describe_members(status);
-        self.lines.add(now, move |skipped| info!(target: TARGET, members, skipped, "{line}"));
+        self.lines.add(now, move |skipped| {
+            info!(
+                target: log_targets::NODE_STATE,
+                members,
+                skipped,
+                "{line}"
+            )
+        });
     }
 
     fn log_snapshot(&mut self, status: &NodeStatus, now: Instant) {
@@ -198,12 +214,16 @@ impl DiskLog {
 
         self.lines.add(now, move |skipped| match fault {
             Some(reason) => error!(
-                target: TARGET,
+                target: log_targets::NODE_STATE,
                 reason,
                 skipped,
                 "cannot write TICKETING_STATE_DIR; this node does not count towards a majority"
             ),
-            None => info!(target: TARGET, skipped, "TICKETING_STATE_DIR is writable again"),
+            None => info!(
+                target: log_targets::NODE_STATE,
+                skipped,
+                "TICKETING_STATE_DIR is writable again"
+            ),
         });
     }
 }

@@ -3,6 +3,7 @@
 use super::frame::read_frame;
 use super::limits::{SNAPSHOT_SILENCE_TIME_MAX, SNAPSHOT_TAKEN_TIME_MAX};
 use super::{PeerStream, Peers, dial};
+use crate::log_targets;
 use bytes::Bytes;
 use std::io;
 use std::sync::Arc;
@@ -39,11 +40,16 @@ async fn send(peers: Arc<Peers>, group: GroupId, message: Message) {
     let to = message.to;
     let outcome = match try_send(&peers, group, message).await {
         Ok(size) => {
-            info!(%to, size, "snapshot sent");
+            info!(target: log_targets::PEER_SNAPSHOT, %to, size, "snapshot sent");
             SnapshotOutcome::Sent
         }
         Err(error) => {
-            warn!(%to, %error, "cannot send snapshot; trying again");
+            warn!(
+                target: log_targets::PEER_SNAPSHOT,
+                %to,
+                %error,
+                "cannot send snapshot; trying again"
+            );
             SnapshotOutcome::Failed
         }
     };

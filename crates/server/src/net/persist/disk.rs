@@ -7,6 +7,7 @@
 use crate::limits::{
     DISK_RETRY_PAUSE, DISK_SPACE_PAUSE, DISK_SPACE_STEP_SIZE_BYTES, DISK_TIME_MAX,
 };
+use crate::log_targets;
 use crate::net::shared::{NO_SPACE, Shared};
 use crate::storage::directory::StateError;
 use crate::storage::single::StateDir;
@@ -66,7 +67,10 @@ impl Disk {
                 recorded = wanted;
                 shared.set_durability(Durability::Written(wanted));
                 if std::mem::take(&mut is_failing) {
-                    info!("TICKETING_STATE_DIR is writable again");
+                    info!(
+                        target: log_targets::SINGLE_DISK,
+                        "TICKETING_STATE_DIR is writable again"
+                    );
                 }
             }
 
@@ -103,10 +107,17 @@ impl Disk {
                 Ok(size) => {
                     kept = size;
                     if was_full {
-                        info!("TICKETING_STATE_DIR has space for the locks again");
+                        info!(
+                            target: log_targets::SINGLE_DISK,
+                            "TICKETING_STATE_DIR has space for the locks again"
+                        );
                     }
                 }
-                Err(error) if !was_full => error!(%error, "{NO_SPACE}"),
+                Err(error) if !was_full => error!(
+                    target: log_targets::SINGLE_DISK,
+                    %error,
+                    "{NO_SPACE}"
+                ),
                 Err(_) => {}
             }
         }
@@ -118,11 +129,18 @@ impl Disk {
         let locks = stopped.table.grant_count();
         let written = self.run(move |state| state.write_stopped(&stopped));
         let reason = match time::timeout_at(until, written).await {
-            Ok(Ok(())) => return info!(locks, "locks saved for the next start"),
+            Ok(Ok(())) => {
+                return info!(
+                    target: log_targets::SINGLE_DISK,
+                    locks,
+                    "locks saved for the next start"
+                );
+            }
             Ok(Err(error)) => error.to_string(),
             Err(_) => NO_ANSWER.to_owned(),
         };
         warn!(
+            target: log_targets::SINGLE_DISK,
             locks,
             reason, "locks not recorded; the next start may have to wait for old leases to expire"
         );
@@ -161,6 +179,7 @@ pub(crate) fn fail(shared: &Shared, is_failing: &mut bool, reason: &str) {
     shared.set_durability(Durability::Failing);
     if !std::mem::replace(is_failing, true) {
         error!(
+            target: log_targets::SINGLE_DISK,
             reason,
             "cannot write TICKETING_STATE_DIR; requests that need a disk write, such as \
              for a longer lease, will be refused"

@@ -3,6 +3,7 @@
 
 use crate::config::ClusterConfig;
 use crate::limits::{HAND_OVER_PAUSE, SAVE_TIME_MAX};
+use crate::log_targets;
 use crate::net::shared::Shared;
 use crate::os::memory;
 use crate::storage::directory::StateError;
@@ -42,15 +43,23 @@ pub(crate) fn restart(
     let (store, mut startup) = opened.map_err(|error| names.explain(error))?;
 
     if let Some(foreign) = foreign {
-        warn!("{foreign}");
+        warn!(target: log_targets::NODE_DISK, "{foreign}");
         startup.wait_for_foreign_leases(now.after(foreign.time_left));
     }
     match startup.finding {
-        Finding::Damaged(_) => warn!("{}", startup.finding),
+        Finding::Damaged(_) => warn!(target: log_targets::NODE_DISK, "{}", startup.finding),
         finding @ Finding::OtherSlot(_) => {
-            warn!("{}", other_slot_warning(path, config).unwrap_or_else(|| finding.to_string()));
+            warn!(
+                target: log_targets::NODE_DISK,
+                "{}",
+                other_slot_warning(path, config).unwrap_or_else(|| finding.to_string())
+            );
         }
-        Finding::NoLog | Finding::Resumed { .. } => info!("{}", startup.finding),
+        Finding::NoLog | Finding::Resumed { .. } => info!(
+            target: log_targets::NODE_DISK,
+            "{}",
+            startup.finding
+        ),
     }
     Ok((Node::restart(settings, startup, now), store))
 }
@@ -99,7 +108,10 @@ impl<F: Files + Send + 'static> NodeDisk<F> {
             }
         };
         if time::timeout(SAVE_TIME_MAX, closed).await.is_err() {
-            error!("TICKETING_STATE_DIR does not answer; stopping anyway");
+            error!(
+                target: log_targets::NODE_DISK,
+                "TICKETING_STATE_DIR does not answer; stopping anyway"
+            );
         }
     }
 
@@ -145,7 +157,10 @@ fn write_jobs<F: Files>(mut store: Store<F>, shared: &Shared, last: &Receiver<La
 
         let result = store.run(&job).map_err(|error| error.to_string());
         if result == Ok(Outcome::Moved) {
-            warn!("TICKETING_STATE_DIR was emptied or replaced; rewriting its files");
+            warn!(
+                target: log_targets::NODE_DISK,
+                "TICKETING_STATE_DIR was emptied or replaced; rewriting its files"
+            );
         }
         done = Some((job, result));
     }

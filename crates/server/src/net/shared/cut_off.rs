@@ -1,6 +1,7 @@
 //! Warns operators about clients that can reach this node but not the leader.
 
 use crate::limits::REFUSAL_LOG_PAUSE;
+use crate::log_targets;
 use ticketing_auth::visible;
 use ticketing_engine::cluster::health::redirects::CutOffClient;
 use ticketing_engine::cluster::health::status::NodeStatus;
@@ -36,6 +37,7 @@ impl CutOffLog {
             self.logged_count = status.long_redirect_count;
             self.quiet_until = now.after(REFUSAL_LOG_PAUSE);
             warn!(
+                target: log_targets::CUT_OFF,
                 name = client.name.as_deref(),
                 application = client.application(),
                 client = client.address.map(display),

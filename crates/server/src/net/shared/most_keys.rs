@@ -8,6 +8,7 @@ use crate::limits::{
     ADMIN_STEP_COUNT_PER_TURN, MOST_KEYS_CANDIDATE_COUNT_MAX, MOST_KEYS_PAUSE, REFUSAL_LOG_PAUSE,
     REFUSAL_LOOK_PAUSE,
 };
+use crate::log_targets;
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -38,9 +39,19 @@ impl Party {
     fn log(&self, keys: usize) {
         const TEXT: &str = "the lock table is full, and this holder has most keys";
         match self {
-            Self::Application(application) => warn!(keys, application, "{TEXT}"),
-            Self::Name(name) => warn!(keys, name = &**name, "{TEXT}"),
-            Self::Address(client) => warn!(keys, %client, "{TEXT}"),
+            Self::Application(application) => warn!(
+                target: log_targets::MOST_KEYS,
+                keys,
+                application,
+                "{TEXT}"
+            ),
+            Self::Name(name) => warn!(
+                target: log_targets::MOST_KEYS,
+                keys,
+                name = &**name,
+                "{TEXT}"
+            ),
+            Self::Address(client) => warn!(target: log_targets::MOST_KEYS, keys, %client, "{TEXT}"),
         }
     }
 }

@@ -5,6 +5,7 @@
 use super::Shared;
 use super::most_connections::MostConnections;
 use crate::limits::{REFUSAL_LOG_PAUSE, REFUSAL_LOOK_PAUSE};
+use crate::log_targets;
 use std::fmt;
 use std::net::SocketAddr;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -239,7 +240,7 @@ pub(crate) async fn log_refusals(shared: Arc<Shared>) {
                 reason = format!("{reason}; {most}");
             }
             let peer = peer.map_or("disconnected".into(), |peer| peer.to_string());
-            warn!(count, peer, "{}: {reason}", subject(outcome));
+            warn!(target: log_targets::OUTCOMES, count, peer, "{}: {reason}", subject(outcome));
         }
     }
 }

@@ -6,6 +6,7 @@ use crate::limits::{
     ACCEPT_COUNT_PER_TURN_MAX, ACCEPT_PAUSE, ACCEPT_PAUSE_AFTER_ABORT, CROWD_CHECK_PAUSE,
     LISTEN_BACKLOG,
 };
+use crate::log_targets;
 use crate::os::tcp;
 use socket2::{Domain, Protocol, SockRef, Socket, Type};
 use std::io;
@@ -170,6 +171,7 @@ pub(crate) async fn accept(
                 // Log only the first failure, not every retry.
                 if !std::mem::replace(&mut is_failing, true) {
                     warn!(
+                        target: log_targets::LISTENER,
                         %error,
                         "cannot accept connections; trying again. If the process has run out of \
                          open files, raise the limit (ulimit -n, LimitNOFILE=) or lower \

@@ -1,6 +1,7 @@
 //! Runs the command of `dev -- COMMAND`. It shares our console, so Ctrl-C needs no forwarding.
 
 use super::signals::{Signal, Signals};
+use crate::log_targets;
 use std::io::{self, ErrorKind};
 use std::path::{self, PathBuf};
 use std::process::Command;
@@ -42,7 +43,11 @@ impl Launcher {
 
     pub(crate) fn start(self, mut command: Command) -> io::Result<Child> {
         if let Err(error) = end_descendants_with_this_process() {
-            warn!(%error, "cannot set up a Windows job object, so the command may outlive `dev`");
+            warn!(
+                target: log_targets::WINDOWS_CHILD,
+                %error,
+                "cannot set up a Windows job object, so the command may outlive `dev`"
+            );
         }
         let process = match command.spawn() {
             Err(error) if error.kind() == ErrorKind::NotFound => {

@@ -3,6 +3,7 @@
 use super::operator::Operator;
 use crate::admin::change_lines::{DrainLine, LeaderLine};
 use crate::limits::{ADMIN_POLL_PAUSE, HAND_OVER_TIME_MAX, STEP_DOWN_TIME_MAX};
+use crate::log_targets;
 use crate::net::shared::Shared;
 use std::io::ErrorKind;
 use ticketing_engine::cluster::drain::DrainWait;
@@ -45,15 +46,21 @@ pub(super) async fn set_draining(
         if is_awaited && !keep_waiting(operator).await {
             is_awaited = false;
             if shared.cluster(|engine, _| engine.abandon_drain_request(is_on)) == Some(true) {
-                info!("an operator interrupted `drain` before the drain started");
+                info!(
+                    target: log_targets::ADMIN_CHANGES,
+                    "an operator interrupted `drain` before the drain started"
+                );
             }
         }
         sleep(ADMIN_POLL_PAUSE).await;
     }
 
     match is_on {
-        true => info!("an operator has begun a drain: nothing new is granted"),
-        false => info!("an operator has cancelled the drain"),
+        true => info!(
+            target: log_targets::ADMIN_CHANGES,
+            "an operator has begun a drain: nothing new is granted"
+        ),
+        false => info!(target: log_targets::ADMIN_CHANGES, "an operator has cancelled the drain"),
     }
     Ok(())
 }
@@ -127,7 +134,7 @@ pub(super) async fn step_down(shared: &Shared) -> Result<LeaderLine, String> {
         .flatten()
         .ok_or("this is a single server, so there is no other node to take over as leader")?;
     if has_led {
-        info!("an operator has asked this node to step down");
+        info!(target: log_targets::ADMIN_CHANGES, "an operator has asked this node to step down");
     }
 
     let leader = async {

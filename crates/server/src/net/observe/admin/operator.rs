@@ -4,6 +4,7 @@ use crate::limits::{
     ADMIN_REQUEST_SIZE_BYTES_MAX, ADMIN_REQUEST_TIME_MAX, ADMIN_WRITE_TIME_MAX,
     OPERATOR_STEP_TIME_MAX,
 };
+use crate::log_targets;
 use crate::net::transport::stream::Stream;
 use serde::Serialize;
 use std::io;
@@ -88,6 +89,7 @@ impl<'a> Operator<'a> {
             Origin::Remote { address, token_line } => (None, None, Some(address), Some(token_line)),
         };
         info!(
+            target: log_targets::ADMIN_OPERATOR,
             key,
             %token,
             client = holder.address.map(display),

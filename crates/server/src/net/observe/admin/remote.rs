@@ -4,6 +4,7 @@
 use super::operator::{Operator, Origin};
 use super::requests;
 use crate::limits::{LINGER_TIME_MAX, OPERATOR_ANSWER_TIME_MAX, OPERATOR_CONNECTION_COUNT_MAX};
+use crate::log_targets;
 use crate::net::shared::Shared;
 use crate::net::transport::credentials::CredentialStatus;
 use crate::net::transport::linger;
@@ -23,7 +24,11 @@ impl Operators {
     /// Queues an operator's connection, or closes it if the queue is full.
     pub(crate) fn add(&self, transport: Transport, address: SocketAddr, token_line: usize) {
         if self.0.try_send((transport, Origin::Remote { address, token_line })).is_err() {
-            debug!(peer = %address, "connection closed: too many operators at once");
+            debug!(
+                target: log_targets::ADMIN_REMOTE,
+                peer = %address,
+                "connection closed: too many operators at once"
+            );
         }
     }
 }

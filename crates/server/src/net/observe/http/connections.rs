@@ -6,6 +6,7 @@ use crate::limits::{
     ACCEPT_PAUSE, HTTP_ACCEPT_PAUSE, HTTP_CLOSE_PAUSE, HTTP_CONNECTION_COUNT_MAX,
     HTTP_HEAD_SIZE_BYTES_MAX, HTTP_TIME_MAX,
 };
+use crate::log_targets;
 use crate::net::transport::unauthenticated::{Displaced, Place, UnauthenticatedConnections};
 use hyper::Request;
 use hyper::server::conn::http1;
@@ -37,7 +38,11 @@ pub(super) async fn accept(listener: TcpListener, site: &Arc<Site>) {
             Err(error) if error.kind() == ErrorKind::ConnectionAborted => {}
             Err(error) => {
                 // Only log at debug level, because the client listener warns about the same errors.
-                debug!(%error, "cannot accept HTTP connections; trying again");
+                debug!(
+                    target: log_targets::HTTP_CONNECTIONS,
+                    %error,
+                    "cannot accept HTTP connections; trying again"
+                );
                 sleep(ACCEPT_PAUSE).await;
             }
         }
@@ -71,7 +76,7 @@ async fn serve(
             .max_buf_size(HTTP_HEAD_SIZE_BYTES_MAX)
             .serve_connection(TokioIo::new(&mut stream), respond);
         if let Err(error) = connection.await {
-            debug!(%peer, %error, "HTTP connection ended");
+            debug!(target: log_targets::HTTP_CONNECTIONS, %peer, %error, "HTTP connection ended");
         }
 
         // The response occupies kernel memory until the peer has received it, so the connection

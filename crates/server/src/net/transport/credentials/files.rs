@@ -7,6 +7,7 @@ use super::operator_tokens::OperatorTokens;
 use super::overlap::{Overlap, Peers};
 use super::{CredentialError, Current};
 use crate::limits::CREDENTIAL_FILE_SIZE_BYTES_MAX;
+use crate::log_targets;
 use crate::os::files::open_without_waiting;
 use std::fs::File;
 use std::io::{self, Read};
@@ -118,7 +119,12 @@ impl Files {
         for watched in &mut self.watched {
             watched.condition().announce(now_unix_seconds);
         }
-        self.overlap.iter().flat_map(Overlap::warnings).for_each(|warning| warn!("{warning}"));
+        self.overlap.iter().flat_map(Overlap::warnings).for_each(|warning| {
+            warn!(
+                target: log_targets::CREDENTIAL_FILES,
+                "{warning}"
+            )
+        });
     }
 
     /// Re-reads the files, and reloads their values if they have changed or the operator has asked
@@ -131,7 +137,12 @@ impl Files {
                 watched.condition().announce_end(now_unix_seconds);
             }
         }
-        self.overlap.iter_mut().flat_map(Overlap::update).for_each(|warning| warn!("{warning}"));
+        self.overlap.iter_mut().flat_map(Overlap::update).for_each(|warning| {
+            warn!(
+                target: log_targets::CREDENTIAL_FILES,
+                "{warning}"
+            )
+        });
     }
 
     /// Returns a status line for each setting.
@@ -212,7 +223,11 @@ impl<T: Send + Sync> Watch for Watched<T> {
     fn check(&mut self, occasion: Occasion, now_unix_seconds: u64) -> bool {
         if self.is_pipe {
             if occasion == Occasion::Request {
-                info!("{}: cannot be reloaded, because it is a pipe", self.condition.setting);
+                info!(
+                    target: log_targets::CREDENTIAL_FILES,
+                    "{}: cannot be reloaded, because it is a pipe",
+                    self.condition.setting
+                );
             }
             return false;
         }
@@ -233,7 +248,10 @@ impl<T: Send + Sync> Watch for Watched<T> {
             Ok(Loaded { value, facts, refusal: Some(fault), .. }) => {
                 self.current.set(value);
                 self.condition.facts = facts;
-                error!("{fault}. What was read before stays in force, except for deleted tokens");
+                error!(
+                    target: log_targets::CREDENTIAL_FILES,
+                    "{fault}. What was read before stays in force, except for deleted tokens"
+                );
                 self.condition.fault = Some(fault);
                 return false;
             }
@@ -260,7 +278,10 @@ impl<T: Send + Sync> Watch for Watched<T> {
         };
 
         if occasion == Occasion::Request || self.condition.fault.as_ref() != Some(&fault) {
-            error!("{fault}. What was read before stays in force");
+            error!(
+                target: log_targets::CREDENTIAL_FILES,
+                "{fault}. What was read before stays in force"
+            );
         }
         self.condition.fault = Some(fault);
         false
@@ -304,10 +325,15 @@ impl Condition {
     }
 
     fn announce(&mut self, now_unix_seconds: u64) {
-        info!("in use: {}", self.describe(now_unix_seconds));
-        self.warnings.iter().for_each(|warning| warn!("{warning}"));
+        info!(target: log_targets::CREDENTIAL_FILES, "in use: {}", self.describe(now_unix_seconds));
+        self.warnings.iter().for_each(|warning| {
+            warn!(
+                target: log_targets::CREDENTIAL_FILES,
+                "{warning}"
+            )
+        });
         if let Some(flaw) = self.flaw() {
-            error!("{flaw}");
+            error!(target: log_targets::CREDENTIAL_FILES, "{flaw}");
         }
         self.announce_end(now_unix_seconds);
     }
@@ -317,12 +343,16 @@ impl Condition {
             None => {}
             Some(Notice::Ended(facts)) => {
                 error!(
+                    target: log_targets::CREDENTIAL_FILES,
                     "a certificate has expired, so clients and peers may reject it; renew it: \
                      {facts}"
                 );
             }
             Some(Notice::EndsSoon(facts)) => {
-                warn!("a certificate expires soon; renew it: {facts}");
+                warn!(
+                    target: log_targets::CREDENTIAL_FILES,
+                    "a certificate expires soon; renew it: {facts}"
+                );
             }
         }
     }

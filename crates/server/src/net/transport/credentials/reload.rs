@@ -5,6 +5,7 @@ use super::files::{Files, Occasion};
 use super::usage::Usage;
 use crate::clock::unix_milliseconds;
 use crate::limits::{CREDENTIAL_CHECK_PAUSE, CREDENTIAL_READ_TIME_MAX};
+use crate::log_targets;
 use std::io;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, mpsc};
 use std::thread;
@@ -102,7 +103,10 @@ impl Reload {
         let Some(mut reader) = reader else {
             loop {
                 requested.notified().await;
-                info!("nothing to reload: no token file or certificate is configured");
+                info!(
+                    target: log_targets::CREDENTIAL_RELOAD,
+                    "nothing to reload: no token file or certificate is configured"
+                );
             }
         };
 
@@ -116,13 +120,17 @@ impl Reload {
             let _ = reader.occasions.send(occasion);
             if time::timeout(pace.read_time_max, reader.checked.recv()).await.is_err() {
                 error!(
+                    target: log_targets::CREDENTIAL_RELOAD,
                     "the disk with the token and certificate files is not responding; what was \
                      read before stays in force"
                 );
                 status.lock().is_disk_hanging = true;
                 reader.checked.recv().await;
                 status.lock().is_disk_hanging = false;
-                info!("the disk with the token and certificate files is responding again");
+                info!(
+                    target: log_targets::CREDENTIAL_RELOAD,
+                    "the disk with the token and certificate files is responding again"
+                );
             }
         }
     }
