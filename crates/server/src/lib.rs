@@ -28,9 +28,13 @@ mod admin;
 pub mod clock;
 mod commands;
 pub mod config;
+mod credentials;
+mod driver;
+mod lifecycle;
 pub mod limits;
 mod log_targets;
-pub mod net;
+mod monitoring;
+mod network;
 #[expect(unsafe_code, reason = "it makes the system calls")]
 mod os;
 mod program;
@@ -42,6 +46,17 @@ pub mod engine {
         Backlog, BusyCount, BusyCounts, BusyLimit, Clients, Counters, Durability, EndReason,
         Engine, EngineSettings, FinalState, Outgoing, Persisted, Turn,
     };
+}
+
+/// The I/O layer around the engine: sockets, tasks and timers.
+pub mod net {
+    pub use crate::admin::server::AdminError;
+    pub use crate::credentials::{CredentialError, RightsError, TlsError};
+    pub use crate::lifecycle::role::End;
+    pub use crate::lifecycle::server::Server;
+    pub use crate::lifecycle::start_error::StartError;
+    pub use crate::network::transport::listener::ListenError;
+    pub use crate::network::transport::runtime::runtime;
 }
 
 pub use os::memory::{CountingAllocator, MemorySize};

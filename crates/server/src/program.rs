@@ -5,9 +5,12 @@ use crate::commands::{
     certificates, check, cluster, dev, drain, locks, release, status, step_down,
 };
 use crate::config::{self, LogFormat, Reading, Settings};
+use crate::lifecycle::role::End;
+use crate::lifecycle::server::Server;
+use crate::lifecycle::start_error::StartError;
 use crate::limits::LOG_FLUSH_TIME_MAX;
 use crate::log_targets;
-use crate::net::{End, Server, StartError, runtime};
+use crate::network::transport::runtime::runtime;
 use crate::os::child::Inherited;
 use crate::os::container;
 use crate::os::log::Log;

@@ -2,7 +2,7 @@
 
 use crate::commands::output::{print, print_warnings, report};
 use crate::config::{ConfigError, EnvFiles, Settings};
-use crate::net::{Findings, check};
+use crate::lifecycle::check::{Findings, check};
 use std::ffi::OsString;
 use std::path::PathBuf;
 use std::process::ExitCode;

@@ -1,6 +1,6 @@
 //! The status of all nodes of a cluster, as one table or one JSON object.
 
-use crate::commands::nodes::NodeAnswer;
+use crate::admin::client::nodes::NodeAnswer;
 use crate::commands::status_json::status_json;
 use crate::commands::table::table;
 use serde_json::{Value, json};

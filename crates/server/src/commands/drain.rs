@@ -1,8 +1,8 @@
 //! `ticketing-server drain`: stops new grants, and waits until no lock is held.
 
 use crate::admin::change_lines::DrainLine;
+use crate::admin::client::AdminClient;
 use crate::clock::Clock;
-use crate::commands::admin_client::AdminClient;
 use crate::commands::locks::oldest_holders;
 use crate::commands::output::print;
 use crate::config::Settings;

@@ -1,7 +1,7 @@
 //! `ticketing-server locks`: shows who holds which keys, and who waits.
 
+use crate::admin::client::AdminClient;
 use crate::admin::lock_lines::{ClientFields, HolderLine, KeyLine, WaiterLine};
-use crate::commands::admin_client::AdminClient;
 use crate::commands::output::{print, print_list};
 use crate::commands::table::table;
 use crate::commands::target::UrlFlag;

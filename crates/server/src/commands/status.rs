@@ -1,9 +1,9 @@
 //! `ticketing-server status`: shows the state of a running server.
 
+use crate::admin::client::AdminClient;
+use crate::admin::client::nodes::REMOTE_POLL;
 use crate::clock::Clock;
-use crate::commands::admin_client::AdminClient;
 use crate::commands::cluster_status::ClusterStatus;
-use crate::commands::nodes::REMOTE_POLL;
 use crate::commands::output::print;
 use crate::commands::status_json::status_json;
 use crate::commands::target::{Target, UrlFlag};

@@ -1,7 +1,7 @@
 //! Converts a server's status text to JSON. The command does this itself, so that it works with
 //! servers of any version.
 
-use crate::commands::status_text::StatusText;
+use crate::admin::client::status_text::StatusText;
 use serde_json::{Map, Value, json};
 
 /// Status fields that are always strings, even if their values look like numbers.

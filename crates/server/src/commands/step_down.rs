@@ -1,7 +1,7 @@
 //! `ticketing-server step-down`: hands the leadership over to another node.
 
 use crate::admin::change_lines::LeaderLine;
-use crate::commands::admin_client::AdminClient;
+use crate::admin::client::AdminClient;
 use crate::commands::output::print;
 use crate::config::Settings;
 use std::process::ExitCode;

@@ -1,8 +1,8 @@
 //! Selects the server that `status`, `locks` and `release` talk to: the local server, or the
 //! servers in `--url`.
 
-use crate::commands::admin_client::AdminClient;
-use crate::commands::nodes::Nodes;
+use crate::admin::client::AdminClient;
+use crate::admin::client::nodes::Nodes;
 use crate::commands::output::print_warnings;
 use crate::config::Settings;
 use std::error::Error;

@@ -9,8 +9,9 @@ mod plan;
 
 use crate::commands::output::print_in_background;
 use crate::config::{self, Settings};
+use crate::lifecycle::role::End;
+use crate::lifecycle::server::Server;
 use crate::log_targets;
-use crate::net::{End, Server};
 use crate::os::child::{Inherited, Launcher};
 use crate::os::parent::Parent;
 use crate::os::signals::{self, Signals};

@@ -1,0 +1,83 @@
+//! What new connections authenticate with: tokens and certificates. Their files are read again
+//! while the server runs, so every handshake asks for the current values.
+
+mod applications;
+mod certificate;
+mod client_tokens;
+pub(crate) mod comparison;
+mod error;
+mod files;
+pub(crate) mod identity;
+mod loaded;
+mod operator_tokens;
+mod overlap;
+pub(crate) mod peer_tls;
+mod peer_verifier;
+pub(crate) mod provider;
+mod reload;
+mod rights_file;
+mod sources;
+#[cfg(test)]
+mod tests;
+mod usage;
+
+use client_tokens::ClientTokens;
+use peer_tls::PeerTls;
+use rustls::ServerConfig;
+use std::sync::{Arc, Mutex, PoisonError};
+use ticketing_auth::PeerTokens;
+
+pub(crate) use certificate::Certificate;
+pub use error::{CredentialError, RightsError, TlsError};
+pub(crate) use files::Files;
+pub(crate) use loaded::{Facts, Loaded, ReadFile};
+pub(crate) use operator_tokens::OperatorTokens;
+pub(crate) use reload::{CredentialFacts, CredentialStatus, PACE, Reload};
+pub(crate) use sources::{
+    applications, client_tls, client_tokens, combine, operator_tokens, peer_tls, peer_tokens,
+};
+pub(crate) use usage::Usage;
+
+/// The tokens and TLS configuration for client connections.
+pub(crate) type ClientCredentials = Credentials<ClientTokens, ServerConfig>;
+/// The tokens and TLS configuration for connections between nodes.
+pub(crate) type PeerCredentials = Credentials<PeerTokens, PeerTls>;
+
+/// The accepted tokens, and the TLS configuration if there is one.
+pub(crate) struct Credentials<Tokens, Tls> {
+    tokens: Arc<Current<Tokens>>,
+    tls: Option<Arc<Current<Tls>>>,
+}
+
+impl<Tokens, Tls> Credentials<Tokens, Tls> {
+    pub(crate) fn new(tokens: Arc<Current<Tokens>>, tls: Option<Arc<Current<Tls>>>) -> Self {
+        Self { tokens, tls }
+    }
+
+    /// The currently accepted tokens.
+    pub(crate) fn tokens(&self) -> Arc<Tokens> {
+        self.tokens.get()
+    }
+
+    /// The current TLS configuration. `None` if connections are not encrypted.
+    pub(crate) fn tls(&self) -> Option<Arc<Tls>> {
+        self.tls.as_ref().map(|tls| tls.get())
+    }
+}
+
+/// A shared value that can be replaced. Readers that hold the old value can keep using it.
+pub(crate) struct Current<T>(Mutex<Arc<T>>);
+
+impl<T> Current<T> {
+    pub(crate) fn new(value: T) -> Arc<Self> {
+        Arc::new(Self(Mutex::new(Arc::new(value))))
+    }
+
+    fn get(&self) -> Arc<T> {
+        Arc::clone(&self.0.lock().unwrap_or_else(PoisonError::into_inner))
+    }
+
+    fn set(&self, value: T) {
+        *self.0.lock().unwrap_or_else(PoisonError::into_inner) = Arc::new(value);
+    }
+}

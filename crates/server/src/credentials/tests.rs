@@ -1,0 +1,172 @@
+//! Random edits and reloads of a token file, a rights file and a token file that this names.
+
+use super::files::Occasion;
+use super::{ClientCredentials, Files};
+use crate::config::Settings;
+use crate::lifecycle::engine_settings::engine_settings;
+use clap::Parser;
+use std::ffi::CString;
+use std::path::Path;
+use std::{fs, io};
+use ticketing_auth::ClientToken;
+use ticketing_engine::requests::Engine;
+use ticketing_lock_core::{Instant, SessionId};
+use ticketing_test_models::network::Random;
+
+const SEED_COUNT: u64 = 100;
+const STEP_COUNT: usize = 40;
+const NOW: Instant = Instant::from_nanos(0);
+const KEYS: [&str; 5] = ["a/1", "a/b/1", "b/1", "c/1", "other"];
+const TOKENS: [&str; 6] = [
+    "the-token-number-0",
+    "the-token-number-1",
+    "the-token-number-2",
+    "the-token-number-3",
+    "'the-token-number-1'",
+    "'the-token-number-2'",
+];
+const RIGHTS: [&str; 13] = [
+    "application a",
+    "token the-token-number-0",
+    "prefix a/",
+    "application b",
+    "token the-token-number-1",
+    "prefix a/b/",
+    "prefix b/",
+    "application c",
+    "token-file of-c",
+    "prefix c/",
+    "application d",
+    "token the-token-number-3",
+    "all-keys",
+];
+/// The name of each file, and the lines that it may have.
+const FILES: [(&str, &[&str]); 3] = [("tokens", &TOKENS), ("rights", &RIGHTS), ("of-c", &TOKENS)];
+
+type Contents = [Vec<&'static str>; FILES.len()];
+
+/// The parts of a server that decide which keys a connection may use.
+struct Rig {
+    home: tempfile::TempDir,
+    files: Files,
+    credentials: ClientCredentials,
+    engine: Engine,
+    sessions: Vec<SessionId>,
+}
+
+impl Rig {
+    fn start(contents: &Contents) -> Self {
+        let home = tempfile::tempdir().expect("a directory");
+        write(&home, contents);
+        let flag = |flag, name| format!("--{flag}={}", home.path().join(name).display());
+        let flags = [flag("token-file", "tokens"), flag("rights-file", "rights")];
+        let settings = Settings::parse_from(["server".to_owned()].into_iter().chain(flags));
+        let mut files = Files::default();
+        let credentials = ClientCredentials::read(&settings, &mut files).expect("valid");
+        let engine = Engine::new(&engine_settings(&settings, NOW).expect("random bytes"));
+        Self { home, files, credentials, engine, sessions: Vec::new() }
+    }
+
+    fn connect(&mut self, token: &str) {
+        let proof = ClientToken::new(token.as_bytes()).expect("a token").prove(b"hello");
+        if let Some(login) = self.credentials.tokens().find(b"hello", &proof) {
+            let session = self.engine.reserve(0).expect("room");
+            self.engine.open_as(session, login).expect("no limit");
+            self.sessions.push(session);
+        }
+    }
+
+    /// Returns whether all files are in force.
+    fn reload(&mut self, contents: &Contents) -> bool {
+        write(&self.home, contents);
+        self.files.check(Occasion::Request, 0);
+        self.files.faults(0).is_empty()
+    }
+
+    fn review(&mut self) {
+        self.engine.review_logins(&self.credentials.tokens().accepted(), None, NOW);
+    }
+
+    /// For each connection and key, whether the one may use the other.
+    fn allowed(&self) -> Vec<bool> {
+        let rights = self.sessions.iter().map(|session| self.engine.rights(*session));
+        rights
+            .flat_map(|it| KEYS.map(|key| it.is_none_or(|it| it.allows(key.as_bytes()))))
+            .collect()
+    }
+}
+
+fn write(home: &tempfile::TempDir, contents: &Contents) {
+    for ((name, _), lines) in FILES.iter().zip(contents) {
+        let path = home.path().join(name);
+        // Some file systems wait for the disk when a file is overwritten.
+        let _ = fs::remove_file(&path);
+        fs::write(path, lines.join("\n")).expect("written");
+    }
+}
+
+/// Whether an `application` line is deleted together with further lines of that application. What
+/// is left of it is then meant for the one above.
+fn hands_over_keys(before: &[&str], after: &[&str]) -> bool {
+    let mut sections = before.chunk_by(|_, next| !next.starts_with("application"));
+    sections.any(|section| {
+        let (name, lines) = (section[0], &section[1..]);
+        !after.contains(&name) && !after.windows(lines.len()).any(|kept| kept == lines)
+    })
+}
+
+#[test]
+fn no_open_connection_gains_a_key_by_a_deletion() {
+    let mut narrowed_count = 0;
+    for seed in 0..SEED_COUNT {
+        let mut random = Random::new(seed);
+        let mut pick = |count: usize| random.below(count as u64) as usize;
+        let tokens = vec![TOKENS[pick(TOKENS.len())], TOKENS[pick(TOKENS.len())]];
+        let mut valid: Contents = [tokens, RIGHTS.to_vec(), vec![TOKENS[2]]];
+        let mut rig = Rig::start(&valid);
+        TOKENS.iter().for_each(|token| rig.connect(token));
+        for step in 0..STEP_COUNT {
+            let (before, mut contents, is_deletion) = (rig.allowed(), valid.clone(), pick(2) == 0);
+            for _ in 0..=pick(3) {
+                // Most edits are those of the rights file.
+                let file = [0, 1, 1, 1, 2][pick(5)];
+                let (lines, choice) = (&mut contents[file], FILES[file].1);
+                if !is_deletion {
+                    lines.insert(pick(lines.len() + 1), choice[pick(choice.len())]);
+                } else if !lines.is_empty() {
+                    lines.remove(pick(lines.len()));
+                }
+            }
+            let is_accident = is_deletion && !hands_over_keys(&valid[1], &contents[1]);
+            let is_valid = rig.reload(&contents);
+            // A new connection may come before the open ones have got their present rights.
+            rig.connect(TOKENS[pick(TOKENS.len())]);
+            let early = rig.allowed();
+            rig.review();
+            for after in [early, rig.allowed()].iter().filter(|_| is_accident) {
+                let changes = || before.iter().zip(after).filter(|(was, is)| was != is);
+                let has_gained = changes().any(|(_, is)| *is);
+                assert!(!has_gained, "seed {seed}, step {step}: from {valid:?} to {contents:?}");
+                narrowed_count += changes().count();
+            }
+            if is_valid {
+                valid = contents;
+            } else if rig.reload(&valid) {
+                rig.review();
+            } else {
+                // The edit has added a line `application`, which cannot be deleted alone.
+                break;
+            }
+        }
+    }
+    assert!(narrowed_count > 500, "deletions took only {narrowed_count} keys away");
+}
+
+/// Creates a named pipe for the tests of the other modules.
+#[expect(unsafe_code, reason = "`rustix` has no `mkfifoat` on macOS")]
+pub(super) fn make_pipe(path: &Path) {
+    let path = CString::new(path.as_os_str().as_encoded_bytes()).expect("a path");
+    // SAFETY: the call only reads the string.
+    let result = unsafe { libc::mkfifo(path.as_ptr(), libc::S_IRWXU) };
+    assert_eq!(result, 0, "{path:?}: {}", io::Error::last_os_error());
+}

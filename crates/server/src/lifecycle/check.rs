@@ -1,0 +1,240 @@
+//! Checks whether a server would start, without changing anything or disturbing a running server.
+
+use crate::admin::server as admin;
+use crate::clock::unix_milliseconds;
+use crate::config::{ClusterConfig, ClusterError, ConfigError, OnMissingState, Settings};
+use crate::credentials::{
+    Files, applications, client_tls, client_tokens, combine, operator_tokens, peer_tls, peer_tokens,
+};
+use crate::monitoring::http;
+use crate::network::transport::listener;
+use crate::network::transport::occupant::Occupant;
+use crate::os::admin_socket;
+use crate::os::calendar::date_and_time;
+use crate::os::files::STATE_DIRECTORY_REFUSAL;
+use crate::os::open_files::ConnectionLimits;
+use crate::raise_file_limit;
+use crate::storage::directory::StateError;
+use crate::storage::directory::check_state_dir;
+use crate::storage::durable::check_log_version;
+use crate::storage::foreign::{ForeignLocks, other_slot_warning};
+use crate::storage::lock::is_in_use;
+use crate::storage::node_files::Names;
+use crate::storage::single::{NO_RECORD_WAIT, StateDir, check_versions};
+use crate::storage::start::Start;
+use std::ffi::OsString;
+use std::fmt::Display;
+use std::path::Path;
+
+const DURABLE_OFF_WARNING: &str = "TICKETING_DURABLE: the running server is durable, but these \
+     settings are not; stop that server gracefully first, or the new one will not start";
+
+/// What a check has found.
+#[derive(Default)]
+pub(crate) struct Findings {
+    /// Errors that would prevent the start, or make other nodes reject this one. Each message says
+    /// what to do.
+    pub(crate) faults: Vec<String>,
+    /// Settings and state that are accepted, but are probably mistakes.
+    pub(crate) warnings: Vec<String>,
+    /// What else the operator should know.
+    pub(crate) notes: Vec<String>,
+}
+
+/// Checks the settings, files and addresses that [`Server::bind`](crate::net::Server::bind) uses, and
+/// collects all errors. `dropped` names the settings that were left out for being invalid.
+pub(crate) fn check(
+    settings: &Settings,
+    config_faults: &[ConfigError],
+    dropped: &[OsString],
+) -> Findings {
+    let mut findings = Findings { warnings: settings.warnings(), ..Findings::default() };
+    findings.faults.extend(config_faults.iter().map(ToString::to_string));
+    findings.check(settings.check_openness());
+    findings.warnings.extend(settings.state_warning().map(str::to_owned));
+    findings.check_cluster(settings, dropped);
+    findings.check_credentials(settings);
+
+    let state_dir =
+        if STATE_DIRECTORY_REFUSAL.is_none() { settings.state_dir.as_deref() } else { None };
+    let is_usable = state_dir.is_some_and(|path| findings.check(check_state_dir(path)).is_some());
+    let is_state_used = is_usable && state_dir.is_some_and(is_in_use);
+    let is_running = findings.check_addresses(settings, is_state_used);
+    if let Some(path) = state_dir
+        && is_state_used
+        && !is_running
+    {
+        findings.faults.push(StateError::InUse(path.to_owned()).to_string());
+    }
+
+    if let Some(path) = state_dir
+        && is_usable
+        && settings.cluster_id.is_none()
+    {
+        findings.check(check_versions(path));
+        if settings.durable {
+            findings.check(check_log_version(path));
+        } else if StateDir::is_in_log(path) && is_state_used {
+            findings.warnings.push(DURABLE_OFF_WARNING.into());
+        } else if StateDir::is_in_log(path) {
+            findings.faults.push(StateError::InLog(path.to_owned()).to_string());
+        }
+
+        if let Some((foreign, _)) = ForeignLocks::of_single(path) {
+            findings.warnings.push(foreign.to_string());
+        }
+    }
+
+    let lacks_record = state_dir.is_none_or(|path| is_usable && StateDir::is_new(path));
+    if lacks_record && settings.cluster_id.is_none() {
+        match (settings.on_missing_state, state_dir) {
+            (OnMissingState::Wait, _) => findings.notes.push(NO_RECORD_WAIT.into()),
+            (OnMissingState::Refuse, Some(path)) => {
+                findings.faults.push(StateError::NoRecord(path.to_owned()).to_string());
+            }
+            (_, Some(path)) => findings.notes.push(StateDir::describe_new(path)),
+            (_, None) => {}
+        }
+    }
+
+    let has_state = state_dir.is_some_and(StateDir::has_state);
+    if settings.cluster_id.is_none() && !has_state {
+        findings.check(Start::after(None, unix_milliseconds()));
+    }
+    findings.check_file_limit(settings);
+    findings
+}
+
+impl Findings {
+    fn check<T>(&mut self, result: Result<T, impl Display>) -> Option<T> {
+        result.map_err(|error| self.faults.push(error.to_string())).ok()
+    }
+
+    fn check_cluster(&mut self, settings: &Settings, dropped: &[OsString]) {
+        let missing: Vec<_> = settings.missing_for_cluster().collect();
+        if missing.is_empty()
+            && let Some(Some(config)) = self.check(settings.cluster())
+        {
+            self.check_window(settings, &config);
+            self.warnings.extend(settings.slot_warnings());
+            if let Some(path) = settings.state_dir.as_deref().filter(|path| path.is_dir()) {
+                self.check(Names::new(path, &config.fingerprint()).check_version());
+                // Check the state files' types first, because opening a named pipe would block.
+                if check_state_dir(path).is_ok() {
+                    let foreign = self.check(ForeignLocks::of_node(path, &config)).flatten();
+                    self.warnings.extend(foreign.map(|foreign| foreign.to_string()));
+                    self.warnings.extend(other_slot_warning(path, &config));
+                }
+            }
+        }
+
+        for name in missing {
+            // An invalid setting was dropped during parsing, so don't also report it as missing.
+            if !dropped.iter().any(|invalid| invalid == name) {
+                self.faults.push(ClusterError::Missing(name).to_string());
+            }
+        }
+    }
+
+    /// Adds a note if the bootstrap window has ended and this node has no record of being a member.
+    /// It can then only join a running cluster, which is fine unless the other nodes are new too.
+    fn check_window(&mut self, settings: &Settings, config: &ClusterConfig) {
+        let is_over = !config.id.may_bootstrap(unix_milliseconds() / 1_000);
+        let directory = settings.state_dir.as_deref();
+        let was_member =
+            directory.is_some_and(|path| Names::new(path, &config.fingerprint()).has_marker());
+        if is_over && !was_member {
+            self.notes.push(format!(
+                "TICKETING_CLUSTER_ID: the window for the first start ended at {}; if the cluster \
+                 has never run, create a new identity with `ticketing-server cluster new`",
+                date_and_time(config.window_end_unix_seconds())
+            ));
+        }
+    }
+
+    fn check_credentials(&mut self, settings: &Settings) {
+        let mut files = Files::default();
+        let unlimited = self.check(client_tokens(settings, &mut files));
+        if let Some((unlimited, limited)) =
+            unlimited.zip(self.check(applications(settings, &mut files)))
+        {
+            combine(settings, &mut files, unlimited, limited);
+        }
+        self.check(operator_tokens(settings, &mut files));
+        self.check(client_tls(settings, &mut files));
+        if settings.peer_token.is_some() || settings.peer_token_file.is_some() {
+            self.check(peer_tokens(settings, &mut files));
+        }
+        self.check(peer_tls(settings, &mut files));
+
+        let now = unix_milliseconds() / 1_000;
+        let flaws = files.flaws();
+        self.notes.extend(files.describe(now));
+        // Other faults, such as an expired certificate, don't prevent the start.
+        let others = files.faults(now).into_iter().filter(|fault| !flaws.contains(fault));
+        self.notes.extend(others.map(|fault| format!("fault {fault}")));
+        self.faults.extend(flaws);
+        self.warnings.extend(files.warnings());
+    }
+
+    /// Checks the admin socket and the listen addresses. Returns whether a server appears to be
+    /// running with these settings already.
+    fn check_addresses(&mut self, settings: &Settings, is_state_used: bool) -> bool {
+        let admin =
+            if admin_socket::REFUSAL.is_none() { settings.admin_socket.as_deref() } else { None };
+        let admin = admin.map(admin::check);
+        let mut is_running = admin.and_then(|result| self.check(result)).unwrap_or_default();
+
+        let listen = settings.listen.iter().map(|address| (*address, "TICKETING_LISTEN"));
+        let peers = settings.cluster().ok().flatten();
+        let peers = peers.map(|config| (config.peer_listen, "TICKETING_PEER_LISTEN"));
+        let http = settings.http_listen.map(|address| (address, http::SETTING));
+        let addresses: Vec<_> = listen.chain(peers).chain(http).collect();
+
+        for (at, (address, setting)) in addresses.iter().copied().enumerate() {
+            let mut earlier = addresses[..at].iter().map(|(earlier, _)| *earlier);
+            if let Some(other) = earlier.find(|earlier| listener::overlap(*earlier, address)) {
+                self.faults.push(format!(
+                    "{setting}: {address}: conflicts with {other}, which the server also listens \
+                     on; remove one of them, or use a different port"
+                ));
+                continue;
+            }
+
+            let Err(error) = listener::check(address) else { continue };
+            let is_ticketing = || matches!(Occupant::of(address), Occupant::Server(_));
+            is_running |= error.is_in_use() && (is_state_used || is_ticketing());
+            if error.is_in_use() && is_running {
+                self.notes.push(format!("{setting}: {address}: in use by a running server"));
+            } else if error.is_in_use() && settings.tls_cert.is_some() {
+                // `is_ticketing` can't detect a TLS server, which waits for the client to speak.
+                self.notes.push(format!(
+                    "{setting}: {address}: in use; unless this server is already running there, \
+                     stop the process that is using it before you start the server"
+                ));
+            } else {
+                self.faults.push(error.for_setting(setting).to_string());
+            }
+        }
+        is_running
+    }
+
+    fn check_file_limit(&mut self, settings: &Settings) {
+        raise_file_limit(settings.max_connections);
+        let count = ConnectionLimits::new(settings.max_connections).authenticated;
+        if count < settings.max_connections {
+            self.notes.push(format!(
+                "TICKETING_MAX_CONNECTIONS: the open file limit allows only {count} connections; \
+                 raise it (ulimit -Hn, LimitNOFILE=), or lower the setting"
+            ));
+        }
+    }
+}
+
+/// Checks that a server could bind its admin socket at this path.
+///
+/// # Errors
+/// If the path can't be used.
+pub(crate) fn check_admin_socket(path: &Path) -> Result<(), admin::AdminError> {
+    admin::check(path).map(drop)
+}

@@ -1,0 +1,255 @@
+//! A durable single server, which is a node without peers. It uses its log from startup until a
+//! graceful stop, when it writes the same files as a non-durable single server.
+
+use super::engine_settings::{engine_settings, random};
+use super::single::{open_state, report};
+use super::start_error::StartError;
+use crate::clock::{Clock, unique_unix_millisecond, unix_milliseconds};
+use crate::config::Settings;
+use crate::driver::Shared;
+use crate::driver::change_log::ChangeLog;
+use crate::driver::disk::node::{NodeDisk, open_settings};
+use crate::driver::disk::single::NO_ANSWER;
+use crate::driver::engines::Engines;
+use crate::limits::{DISK_REPORT_PAUSE, HAND_OVER_PAUSE, HAND_OVER_TIME_MAX, SAVE_TIME_MAX};
+use crate::log_targets;
+use crate::storage::directory::StateError;
+use crate::storage::durable::{DurableFiles, explain, without_log};
+use crate::storage::single::{Displacement, Predecessor, RunEnd};
+use crate::storage::start::Start;
+use std::path::Path;
+use std::sync::Arc;
+use std::time::Duration;
+use ticketing_engine::cluster::disk::{self, Finding, Inheritance, OpenError, StartupState, Store};
+use ticketing_engine::cluster::membership::slot_history::BootstrapSettings;
+use ticketing_engine::cluster::node::{Node, NodeEvent, NodeSettings};
+use ticketing_engine::peer::ids::Incarnation;
+use ticketing_engine::requests::{Engine, EngineSettings, Persisted};
+use ticketing_lock_core::{Instant, LockTable};
+use tokio::time;
+use tracing::{error, info, warn};
+
+/// The thread that writes the log.
+#[derive(Debug)]
+pub(crate) struct DurableDisk {
+    thread: NodeDisk<DurableFiles>,
+    displacement: Displacement,
+}
+
+/// Creates a durable server's engine. It resumes the log if a crashed run has left a usable one,
+/// and otherwise creates a new log.
+pub(crate) fn durable_server(
+    settings: &Settings,
+    path: &Path,
+    clock: Clock,
+) -> Result<(Arc<Shared>, DurableDisk), StartError> {
+    let now = clock.now();
+    let EngineSettings { connection_count_max, in_flight_count_max, table, hash_seed, .. } =
+        engine_settings(settings, now)?;
+    let bootstrap = BootstrapSettings {
+        slot: 0,
+        slot_count: 1,
+        incarnation: Incarnation(0),
+        bootstrap_until: now,
+        has_directory: true,
+        unix_milliseconds_at_zero: unix_milliseconds().saturating_sub(now.as_nanos() / 1_000_000),
+    };
+    let node = NodeSettings { bootstrap, table, hash_seed, seed: 0 };
+
+    let opening = Opening { settings, path, node, log_id: random()?, now };
+    let (mut store, startup) = opening.resume_or_create()?;
+
+    let mut engine =
+        Engine::over(Node::restart(node, startup, now), connection_count_max, in_flight_count_max);
+    engine.allow_long_holds(settings.long_holds);
+    store.files_mut().use_log(engine.table().token_last()).map_err(StartError::State)?;
+
+    let shared = Arc::new(Shared::new(Engines::Cluster(Box::new(engine)), clock));
+    let displacement = store.files_mut().state().displacement();
+    let thread = NodeDisk::start(store, &shared).map_err(StartError::State)?;
+    Ok((shared, DurableDisk { thread, displacement }))
+}
+
+/// The parameters for opening a durable server's state directory.
+struct Opening<'a> {
+    settings: &'a Settings,
+    path: &'a Path,
+    node: NodeSettings,
+    log_id: [u8; 32],
+    now: Instant,
+}
+
+impl Opening<'_> {
+    fn resume_or_create(&self) -> Result<(Store<DurableFiles>, StartupState), StartError> {
+        let (state, mut predecessor) =
+            open_state(self.settings, self.path, self.node.hash_seed, self.now)?;
+        let mut files = DurableFiles::new(state).map_err(StartError::State)?;
+        if let Some(in_log) = predecessor.as_mut().filter(|known| known.end == RunEnd::InLog) {
+            let (store, startup) = self.open(files).map_err(|error| self.start_error(error))?;
+            let reason = match startup.finding {
+                Finding::Resumed { grant_count } => {
+                    info!(
+                        target: log_targets::DURABLE,
+                        locks = grant_count,
+                        "locks restored from the previous run's log"
+                    );
+                    return Ok((store, startup));
+                }
+                Finding::Damaged(reason) => reason,
+                Finding::NoLog | Finding::OtherSlot(_) => "its log is missing",
+            };
+
+            error!(
+                target: log_targets::DURABLE,
+                reason,
+                "TICKETING_STATE_DIR is damaged, so the locks of the last run are lost"
+            );
+            files = store.into_files();
+            let token_floor = in_log.persisted.token_ceiling;
+            *in_log = without_log(files.state(), token_floor).map_err(StartError::State)?;
+        }
+
+        let files = self.write_new_log(files, predecessor)?;
+        match self.open(files) {
+            Ok(opened) if matches!(opened.1.finding, Finding::Resumed { .. }) => Ok(opened),
+            Ok(_) => {
+                Err(self.start_error(std::io::Error::other("the new log cannot be read").into()))
+            }
+            // Name the `locks` file in the error. The new log isn't in use yet, so removing it
+            // wouldn't help.
+            Err(OpenError::Memory(_)) => Err(StartError::State(StateError::locks_of(self.path))),
+            Err(error) => Err(self.start_error(error)),
+        }
+    }
+
+    fn open(&self, files: DurableFiles) -> Result<(Store<DurableFiles>, StartupState), OpenError> {
+        disk::open(files, &open_settings(&self.node, self.log_id), self.now)
+    }
+
+    /// Writes a new log from the previous run's state. The log only supersedes that state once
+    /// `use_log` is called.
+    fn write_new_log(
+        &self,
+        files: DurableFiles,
+        predecessor: Option<Predecessor>,
+    ) -> Result<DurableFiles, StartError> {
+        let start = Start::after(predecessor.as_ref(), unique_unix_millisecond());
+        let start = start.map_err(StartError::Clock)?;
+        report(&start, predecessor.as_ref());
+        let persisted =
+            Persisted { token_ceiling: start.token_floor, ..start.persisted(predecessor.as_ref()) };
+        let (end, table, lease_time_left) = match predecessor {
+            Some(run) => (Some(run.end), run.table, run.lease_time_left),
+            None => (None, None, Duration::ZERO),
+        };
+
+        // Sync `state` before replacing the log. Otherwise a power cut could revert it to version 3
+        // ("the locks are in the log") while the log is only half written.
+        let state = files.state();
+        let synced = match end {
+            Some(RunEnd::Stopped) => state.sync_stopped(),
+            _ => state.write_running(persisted),
+        };
+        synced.map_err(StartError::State)?;
+
+        // Fencing tokens start from the wall clock. If they are ahead, give it up to 64 ms to catch
+        // up. Sleep here, because the log's wait for old leases is rounded up to whole seconds.
+        std::thread::sleep(start.wait.saturating_sub(lease_time_left));
+
+        let inheritance = Inheritance {
+            clients: table.as_ref().map(|_| state.clients()).unwrap_or_default(),
+            table: table.unwrap_or_else(|| LockTable::new(self.node.hash_seed, self.node.table)),
+            token_floor: start.token_floor,
+            lease_time_left,
+        };
+        disk::write_new_log(files, &open_settings(&self.node, self.log_id), inheritance, self.now)
+            .map_err(|error| self.start_error(error.into()))
+    }
+
+    fn start_error(&self, error: OpenError) -> StartError {
+        StartError::State(explain(self.path, error))
+    }
+}
+
+/// Logs when the disk fails and when it recovers. Only returns if another server has taken over the
+/// directory.
+async fn watch_disk(shared: &Shared, displacement: Displacement) {
+    let mut log = ChangeLog::default();
+    while !displacement.has_happened() {
+        let _ = time::timeout(DISK_REPORT_PAUSE, shared.events.notified()).await;
+
+        let now = shared.now();
+        while let Some(event) = shared.cluster(|engine, _| engine.take_event()).flatten() {
+            match event {
+                NodeEvent::DiskFailing(reason) => log.add(now, move |skipped| {
+                    error!(
+                        target: log_targets::DURABLE,
+                        reason,
+                        skipped,
+                        "cannot write TICKETING_STATE_DIR; no locks can be granted or released \
+                         until it is writable"
+                    );
+                }),
+                NodeEvent::DiskRecovered => {
+                    log.add(now, |skipped| {
+                        info!(
+                            target: log_targets::DURABLE,
+                            skipped,
+                            "TICKETING_STATE_DIR is writable again"
+                        )
+                    });
+                }
+                _ => {}
+            }
+        }
+        log.flush_if_due(now);
+    }
+}
+
+/// Begins a graceful stop: refuses new requests, and waits up to [`HAND_OVER_TIME_MAX`] for pending
+/// ones to be answered.
+pub(crate) async fn answer_requests(shared: &Shared) {
+    shared.cluster(|engine, now| engine.begin_hand_over(now));
+    let answered = async {
+        while shared.cluster(|engine, now| engine.is_handed_over(now)) == Some(false) {
+            time::sleep(HAND_OVER_PAUSE).await;
+        }
+    };
+    // If the disk doesn't respond in time, stop anyway. To clients, that looks like a crash.
+    let _ = time::timeout(HAND_OVER_TIME_MAX, answered).await;
+}
+
+impl DurableDisk {
+    /// Logs disk failures. The future completes if another server takes over the directory.
+    pub(crate) fn watch<'a>(&self, shared: &'a Shared) -> impl Future<Output = ()> + use<'a> {
+        watch_disk(shared, self.displacement.clone())
+    }
+
+    /// Closes the log once all sessions have ended, and saves the locks in the same files as a
+    /// non-durable server.
+    pub(crate) async fn close(self, shared: Arc<Shared>) {
+        let until = time::Instant::now() + SAVE_TIME_MAX;
+        self.thread.close(&shared).await;
+        let written = self.thread.end_with(move |files| {
+            let stopped = shared.take_final_state().ok_or("the log is not complete")?;
+            files.state().write_out_of_log(&stopped).map_err(|error| error.to_string())?;
+            Ok(stopped.table.grant_count())
+        });
+        let reason = match time::timeout_at(until, written).await {
+            Ok(Ok(locks)) => {
+                return info!(
+                    target: log_targets::DURABLE,
+                    locks,
+                    "locks saved for the next start"
+                );
+            }
+            Ok(Err(reason)) => reason,
+            Err(_) => NO_ANSWER.to_owned(),
+        };
+        warn!(
+            target: log_targets::DURABLE,
+            reason,
+            "the locks stay in the log; the next start needs TICKETING_DURABLE=true"
+        );
+    }
+}

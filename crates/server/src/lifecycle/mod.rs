@@ -1,0 +1,10 @@
+//! Checks, starts and stops each kind of server, and connects the parts that it runs.
+
+pub(crate) mod check;
+mod durable;
+pub(crate) mod engine_settings;
+pub(crate) mod role;
+pub(crate) mod server;
+mod single;
+pub(crate) mod start_error;
+mod stop;
