@@ -1,8 +1,7 @@
 //! The server's replies to the `locks` command. Each key or waiter is sent as one line of JSON.
 
+use crate::monitoring::client_fields::ClientFields;
 use serde::{Deserialize, Serialize};
-use std::net::SocketAddr;
-use ticketing_engine::requests::sessions::clients::ClientInfo;
 
 /// A key that is held or waited for.
 #[derive(Debug, Deserialize, Serialize)]
@@ -38,25 +37,6 @@ pub(crate) struct WaiterLine {
     pub(crate) wait_left_ms: u64,
     /// Number of keys that the request is waiting for.
     pub(crate) keys: u8,
-}
-
-/// Identifies the client of a holder or waiter. A field is `None` if this server doesn't know it.
-#[derive(Clone, Debug, Default, Deserialize, Serialize)]
-pub(crate) struct ClientFields {
-    pub(crate) client: Option<SocketAddr>,
-    /// The application that the client's token belongs to. Also `None` for an unrestricted token.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) application: Option<String>,
-    /// The name that the client has given itself.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) name: Option<String>,
-}
-
-impl From<ClientInfo> for ClientFields {
-    fn from(info: ClientInfo) -> Self {
-        let application = info.application().map(str::to_owned);
-        Self { client: info.address, application, name: info.name.as_deref().map(str::to_owned) }
-    }
 }
 
 /// Serialises a fencing token as a string. Many programs parse JSON numbers as floating point,

@@ -1,10 +1,10 @@
 //! `ticketing-server drain`: stops new grants, and waits until no lock is held.
 
 use crate::admin::change_lines::DrainLine;
-use crate::admin::client::AdminClient;
 use crate::clock::Clock;
 use crate::commands::locks::oldest_holders;
 use crate::commands::output::print;
+use crate::commands::target::local_server;
 use crate::config::Settings;
 use std::process::ExitCode;
 use std::thread::sleep;
@@ -31,7 +31,7 @@ pub(crate) fn run(
     arguments: &Arguments,
     settings: &Settings,
 ) -> Result<ExitCode, Box<dyn std::error::Error>> {
-    let server = AdminClient::local(settings)?;
+    let server = local_server(settings)?;
     if arguments.cancel {
         server.change("drain cancel\n")?;
         print("cancelled: locks are granted again\n")?;

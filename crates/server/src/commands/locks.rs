@@ -1,11 +1,12 @@
 //! `ticketing-server locks`: shows who holds which keys, and who waits.
 
 use crate::admin::client::AdminClient;
-use crate::admin::lock_lines::{ClientFields, HolderLine, KeyLine, WaiterLine};
+use crate::admin::lock_lines::{HolderLine, KeyLine, WaiterLine};
 use crate::commands::output::{print, print_list};
 use crate::commands::table::table;
 use crate::commands::target::UrlFlag;
 use crate::config::Settings;
+use crate::monitoring::client_fields::ClientFields;
 use clap::ValueEnum;
 use serde::Serialize;
 use std::cmp::{Ordering, Reverse};

@@ -3,11 +3,12 @@
 
 mod applications;
 mod certificate;
+mod client_tls;
 mod client_tokens;
 pub(crate) mod comparison;
 mod error;
 mod files;
-pub(crate) mod identity;
+mod identity;
 mod loaded;
 mod operator_tokens;
 mod overlap;

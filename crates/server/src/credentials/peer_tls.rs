@@ -1,4 +1,5 @@
-//! Mutual TLS between nodes. Both sides present a certificate signed by the cluster's CA.
+//! The configuration for mutual TLS between nodes. Both sides present a certificate signed by the
+//! cluster's CA.
 
 use super::identity::{Identity, certificates};
 use super::peer_verifier::PeerVerifier;
@@ -6,8 +7,6 @@ use super::provider::provider;
 use super::{Certificate, Facts, Loaded, ReadFile, TlsError};
 use crate::clock::unix_milliseconds;
 use crate::config::SlotAddress;
-use crate::network::transport::background::{Background, Offloaded};
-use crate::network::transport::tls::refuses_certificate;
 use rustls::client::verify_server_name;
 use rustls::crypto::CryptoProvider;
 use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
@@ -15,13 +14,9 @@ use rustls::server::ParsedCertificate;
 use rustls::sign::SingleCertAndKey;
 use rustls::{CertificateError, ClientConfig, Error, ServerConfig};
 use std::fmt;
-use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 use ticketing_auth::{Overreach, Presenter, Trust};
-use tokio::net::TcpStream;
-use tokio_rustls::TlsConnector;
-use tokio_rustls::client::TlsStream;
 
 /// A side of a TLS connection, and the extended key usage that its certificate needs.
 type Side = (Presenter, &'static str);
@@ -73,19 +68,9 @@ impl PeerTls {
         Arc::clone(&self.server)
     }
 
-    /// Starts TLS on an outgoing connection, and verifies the peer's certificate against the host
-    /// in `address`. The handshake runs on `threads`, because in mutual TLS the client signs too.
-    pub(crate) async fn connect(
-        &self,
-        address: &str,
-        stream: TcpStream,
-        threads: &Background,
-    ) -> io::Result<TlsStream<TcpStream>> {
-        let name = ServerName::try_from(host(address).to_owned())
-            .map_err(|_| io::Error::new(io::ErrorKind::InvalidInput, "no host to verify"))?;
-        let source = stream.peer_addr()?.into();
-        let connect = TlsConnector::from(Arc::clone(&self.client)).connect(name, stream);
-        Offloaded::new(connect).complete(threads, source).await
+    /// The configuration for outgoing connections.
+    pub(crate) fn client(&self) -> Arc<ClientConfig> {
+        Arc::clone(&self.client)
     }
 }
 
@@ -124,7 +109,8 @@ pub(crate) fn fails_clients_too(cert: &ReadFile, ca: &ReadFile, slot: &SlotAddre
         .all(|address| flaw(&chain, &verifier, &[AS_SERVER], Some(address), time).is_some())
 }
 
-fn host(address: &str) -> &str {
+/// The host in `HOST:PORT`, without the brackets of an IPv6 address.
+pub(crate) fn host(address: &str) -> &str {
     let host = address.rsplit_once(':').map_or(address, |(host, _)| host);
     host.trim_start_matches('[').trim_end_matches(']')
 }
@@ -188,60 +174,4 @@ fn chain_flaw(error: &Error, usage: &str) -> Option<String> {
         other => Overreach::of(other)
             .map_or_else(|| format!("{other}; issue a new one"), |found| found.to_string()),
     })
-}
-
-/// Explains a failed handshake if a certificate was the reason, and names the settings to compare.
-pub(crate) fn certificate_fault(error: &io::Error) -> Option<String> {
-    let peer = "the peer's certificate";
-    Some(match error.get_ref()?.downcast_ref::<Error>()? {
-        // `BadSignature` usually means that the CA has the expected name but a different key.
-        Error::InvalidCertificate(
-            CertificateError::UnknownIssuer | CertificateError::BadSignature,
-        ) => format!(
-            "{peer} is not signed by a trusted CA (compare TICKETING_PEER_TLS_CA on both nodes)"
-        ),
-        Error::InvalidCertificate(
-            CertificateError::NotValidForName | CertificateError::NotValidForNameContext { .. },
-        ) => format!(
-            "{peer} does not match its host name (compare its peer address in \
-             TICKETING_CLUSTER_SLOTS with its TICKETING_PEER_TLS_CERT)"
-        ),
-        Error::InvalidCertificate(fault) => {
-            let why = Overreach::of(fault)
-                .map_or_else(|| format!("{fault:?}"), |found| found.to_string());
-            format!("{peer} was rejected: {why} (replace its TICKETING_PEER_TLS_CERT)")
-        }
-        Error::NoCertificatesPresented => {
-            format!("{peer} is missing (set TICKETING_PEER_TLS_CERT there too)")
-        }
-        Error::AlertReceived(alert) if refuses_certificate(*alert) => format!(
-            "the peer rejected this node's certificate: {alert:?} (compare TICKETING_PEER_TLS_CERT \
-             with the peer's TICKETING_PEER_TLS_CA)"
-        ),
-        _ => return None,
-    })
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use rustls::AlertDescription;
-
-    #[test]
-    fn only_certificate_errors_are_reported_as_such() {
-        let fault = |error: Error| certificate_fault(&io::Error::other(error));
-        let contains = |error: Error, part: &str| {
-            let fault = fault(error).expect("about a certificate");
-            assert!(fault.contains(part) && fault.contains("TICKETING_PEER_TLS_"), "{fault}");
-        };
-        contains(CertificateError::UnknownIssuer.into(), "a trusted CA");
-        contains(CertificateError::BadSignature.into(), "a trusted CA");
-        contains(CertificateError::NotValidForName.into(), "its host name");
-        contains(CertificateError::Expired.into(), "Expired");
-        contains(Error::NoCertificatesPresented, "is missing");
-        contains(Error::AlertReceived(AlertDescription::UnknownCA), "rejected this node's");
-        assert_eq!(fault(Error::AlertReceived(AlertDescription::InternalError)), None);
-        assert_eq!(fault(Error::DecryptError), None);
-        assert_eq!(certificate_fault(&io::ErrorKind::ConnectionReset.into()), None);
-    }
 }

@@ -1,4 +1,4 @@
-//! Reloads token and certificate files, both periodically and on request.
+//! Reloads token and certificate files on a separate thread, both periodically and on request.
 
 use super::client_tokens::ClientTokens;
 use super::files::{Files, Occasion};

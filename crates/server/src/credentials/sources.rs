@@ -1,6 +1,7 @@
 //! Loads the tokens, rights and certificates that the settings specify.
 
 use super::applications::Applications;
+use super::client_tls::server_config;
 use super::client_tokens::ClientTokens;
 use super::operator_tokens::OperatorTokens;
 use super::overlap::Peers;
@@ -10,7 +11,6 @@ use super::{
     ClientCredentials, CredentialError, Current, Facts, Files, Loaded, PeerCredentials, ReadFile,
 };
 use crate::config::{Settings, SlotAddress};
-use crate::network::transport::tls;
 use rustls::ServerConfig;
 use std::cell::RefCell;
 use std::path::Path;
@@ -128,7 +128,7 @@ pub(crate) fn client_tls(
 
     let slot = own_slot(settings);
     let load = move |files: &[ReadFile]| {
-        let mut loaded = tls::server_config(&files[0], &files[1])?;
+        let mut loaded = server_config(&files[0], &files[1])?;
         // Clients and peers often share a certificate. Compare the contents, because it may have
         // two paths, as with the Helm chart.
         if let ([cert, _, peer_cert, ca], Some(slot)) = (files, &slot) {

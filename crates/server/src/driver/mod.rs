@@ -1,4 +1,7 @@
 //! The engine behind its lock, and the wakers of the tasks that use it.
+//!
+//! This folder also has what keeps the engine going (turns, the proposing task and the disk
+//! threads), and what the connections record for the status and the log.
 
 pub(crate) mod change_log;
 pub(crate) mod cut_off;

@@ -1,4 +1,7 @@
 //! Shares the I/O threads fairly between connections that send non-stop.
+//!
+//! Such a client must not delay the others, so these connections are served one at a time, and all
+//! sockets are polled in between. The more connections there are, the less each may read at once.
 
 use crate::limits::{FIRST_READ_SIZE_BYTES_MIN, FIRST_READS_SIZE_BYTES_MAX, READ_SIZE_BYTES};
 use std::sync::atomic::{AtomicUsize, Ordering};

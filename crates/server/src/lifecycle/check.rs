@@ -1,4 +1,7 @@
 //! Checks whether a server would start, without changing anything or disturbing a running server.
+//!
+//! It finds every reason for which `Server::bind` would fail, except too little memory for the
+//! previous run's locks, and problems that only show up when the log is read.
 
 use crate::admin::server as admin;
 use crate::clock::unix_milliseconds;
@@ -41,8 +44,8 @@ pub(crate) struct Findings {
     pub(crate) notes: Vec<String>,
 }
 
-/// Checks the settings, files and addresses that [`Server::bind`](crate::net::Server::bind) uses, and
-/// collects all errors. `dropped` names the settings that were left out for being invalid.
+/// Checks the settings, files and addresses that [`Server::bind`](crate::net::Server::bind) uses,
+/// and collects all errors. `dropped` names the settings that were left out for being invalid.
 pub(crate) fn check(
     settings: &Settings,
     config_faults: &[ConfigError],

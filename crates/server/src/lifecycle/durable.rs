@@ -2,13 +2,14 @@
 //! graceful stop, when it writes the same files as a non-durable single server.
 
 use super::engine_settings::{engine_settings, random};
+use super::node::open_settings;
 use super::single::{open_state, report};
 use super::start_error::StartError;
 use crate::clock::{Clock, unique_unix_millisecond, unix_milliseconds};
 use crate::config::Settings;
 use crate::driver::Shared;
 use crate::driver::change_log::ChangeLog;
-use crate::driver::disk::node::{NodeDisk, open_settings};
+use crate::driver::disk::node::NodeDisk;
 use crate::driver::disk::single::NO_ANSWER;
 use crate::driver::engines::Engines;
 use crate::limits::{DISK_REPORT_PAUSE, HAND_OVER_PAUSE, HAND_OVER_TIME_MAX, SAVE_TIME_MAX};

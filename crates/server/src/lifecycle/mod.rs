@@ -3,6 +3,7 @@
 pub(crate) mod check;
 mod durable;
 pub(crate) mod engine_settings;
+mod node;
 pub(crate) mod role;
 pub(crate) mod server;
 mod single;

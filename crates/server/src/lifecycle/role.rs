@@ -3,6 +3,7 @@
 
 use super::durable::{self, DurableDisk, durable_server};
 use super::engine_settings::{engine_settings, random};
+use super::node;
 use super::single::single_server;
 use super::start_error::StartError;
 use super::stop::{StopLimits, end_sessions};
@@ -11,7 +12,7 @@ use crate::config::{ClusterConfig, Settings};
 use crate::credentials::comparison::OwnSettings;
 use crate::credentials::{Files, PeerCredentials};
 use crate::driver::Shared;
-use crate::driver::disk::node::{self, NodeDisk};
+use crate::driver::disk::node::NodeDisk;
 use crate::driver::disk::single::Disk;
 use crate::driver::engines::Engines;
 use crate::driver::propose::propose;

@@ -1,4 +1,7 @@
 //! Runs the command of `dev -- COMMAND`, forwards signals to it, and kills it if this process dies.
+//!
+//! A small shell runs beside the command and watches a pipe from `dev`. If `dev` dies, the pipe
+//! closes and the shell kills the command.
 
 use crate::log_targets;
 use crate::os::system::{has_terminal, is_signal_ignored};

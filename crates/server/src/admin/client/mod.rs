@@ -5,7 +5,6 @@ mod remote;
 pub(crate) mod socket;
 pub(crate) mod status_text;
 
-use crate::config::Settings;
 use serde::de::DeserializeOwned;
 use socket::AdminSocket;
 use status_text::StatusText;
@@ -31,15 +30,6 @@ pub(crate) enum AdminClient {
 }
 
 impl AdminClient {
-    /// Creates a client for the server on this machine that uses these settings.
-    ///
-    /// # Errors
-    /// If the socket's path can't be derived from the settings, or the platform has no admin
-    /// sockets.
-    pub(crate) fn local(settings: &Settings) -> Result<Self, String> {
-        AdminSocket::of(settings).map(Self::Local)
-    }
-
     fn ask(&self, request: &str) -> io::Result<Box<dyn Read>> {
         Ok(match self {
             Self::Local(socket) => Box::new(socket.ask(request)?),

@@ -2,7 +2,6 @@
 
 use super::AdminClient;
 use super::status_text::StatusText;
-use crate::commands::output::print_warnings;
 use std::collections::BTreeMap;
 use std::sync::mpsc;
 use std::thread;
@@ -54,21 +53,24 @@ impl Nodes {
 
     /// Chooses the node to ask about locks. Prefers a ready leader, because followers may lack
     /// client names, then any ready node, then the node that has applied the most log entries.
+    /// Also returns warnings for the operator if no leader is ready.
     ///
     /// # Errors
     /// If no node answers.
-    pub(crate) fn choose(&self) -> Result<AdminClient, String> {
+    pub(crate) fn choose(&self) -> Result<(AdminClient, Vec<String>), String> {
         let answers = self.ask_until(NodeAnswer::is_serving)?;
         let best = answers.iter().max_by_key(|node| {
             let applied = node.value("applied").and_then(|index| index.parse::<u64>().ok());
             (node.is_serving(), node.is("ready"), applied, node.status.is_ok())
         });
         let best = best.expect("one has answered");
+
+        let mut warnings = Vec::new();
         if !best.is_serving() {
-            print_warnings(&failures(&answers));
-            print_warnings(&[format!("no leader is ready, so asking {} instead", best.address)]);
+            warnings = failures(&answers);
+            warnings.push(format!("no leader is ready, so asking {} instead", best.address));
         }
-        Ok(AdminClient::Remote(self.0[best.position].clone()))
+        Ok((AdminClient::Remote(self.0[best.position].clone()), warnings))
     }
 
     /// Polls all nodes until an answer satisfies `suffices` or every node has answered or failed,

@@ -1,4 +1,7 @@
 //! Sends an operator's request to a server's client port. See "Operators" in the client protocol.
+//!
+//! It connects through the Rust client's hidden module `operator`, so that URLs and certificates
+//! are checked in one place.
 
 use std::io::{self, Read};
 use std::time::Duration;

@@ -1,16 +1,14 @@
 //! Finds the admin socket of a server on this machine.
 
 use crate::admin::place::{self, SERVICE_SOCKET};
-use crate::commands::output::print_warnings;
 use crate::config::Settings;
 use crate::network::transport::occupant::Occupant;
 use crate::os::admin_socket::{self, BlockingStream};
-use std::env;
 use std::io::{self, ErrorKind, Write};
 use std::net::{Shutdown, SocketAddr};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
-use ticketing_auth::{bare, is_url, visible_path};
+use ticketing_auth::visible_path;
 
 /// Read timeout while waiting for the server's answer.
 const ANSWER_TIME_MAX: Duration = Duration::from_secs(5);
@@ -32,8 +30,7 @@ pub(crate) enum AdminSocket {
 }
 
 impl AdminSocket {
-    /// Finds the socket of the server with these settings. Warns if `TICKETING_URL` suggests that
-    /// the user means another server.
+    /// Finds the socket of the server with these settings.
     ///
     /// # Errors
     /// If the socket's path can't be derived from the settings, or the platform has no admin
@@ -52,7 +49,6 @@ impl AdminSocket {
                     .into(),
             );
         };
-        warn_of_other_url(settings);
         Ok(Self::Default { own: path, listen: settings.listen.first().copied() })
     }
 
@@ -126,36 +122,4 @@ impl AdminSocket {
             ),
         }
     }
-}
-
-/// Warns if the command is about to ask the default local server although `TICKETING_URL` points to
-/// a different one.
-fn warn_of_other_url(settings: &Settings) {
-    let mut arguments = env::args_os().take_while(|argument| argument != "--");
-    let is_named = env::var_os("TICKETING_LISTEN").is_some()
-        || arguments.any(|argument| {
-            let text = argument.to_string_lossy();
-            matches!(text.split('=').next(), Some("--listen" | "--env-file"))
-        });
-    let url = env::var("TICKETING_URL").unwrap_or_default();
-    let Some(address) = settings.listen.first() else { return };
-    if !is_named && is_url(&url) && !has_default_address(&url, address.port()) {
-        print_warnings(&[format!(
-            "asking the server at {address}, not the one in TICKETING_URL; to select a different \
-             server, use --listen IP:PORT, --url, or the --admin-socket that `ticketing-server \
-             dev` prints"
-        )]);
-    }
-}
-
-/// Whether any address in the URL is `127.0.0.1` or `localhost` with the default port.
-fn has_default_address(url: &str, default_port: u16) -> bool {
-    let rest = bare(url).split_once("://").map_or("", |(_, rest)| rest);
-    let authority = rest.split(['/', '?']).next().unwrap_or_default();
-    authority.rsplit('@').next().unwrap_or_default().split(',').any(|address| {
-        let (host, port) = address.split_once(':').unzip();
-        let host = host.unwrap_or(address);
-        (host == "127.0.0.1" || host.eq_ignore_ascii_case("localhost"))
-            && port.is_none_or(|port| port.parse() == Ok(default_port))
-    })
 }

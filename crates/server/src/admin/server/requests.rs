@@ -4,6 +4,10 @@
 //! for each key or waiter, followed by `end` or an error message. An error never begins with a key,
 //! which could be mistaken for JSON. An empty line is a keep-alive while the server is working.
 //! `status` and an empty request are answered with just the status text.
+//!
+//! A list of locks is read in batches, so that clients have their turns in between. `release`
+//! reuses the mechanism that revokes an undeliverable grant, so it works on every node of a
+//! cluster, whichever versions the members are running.
 
 use super::changes;
 use super::operator::Operator;

@@ -1,82 +1,18 @@
-//! The state directory of a cluster node: read at the start, and then written by a thread of its
-//! own. The thread holds the engine's lock only between two jobs.
+//! Writes the log of a cluster node or a durable single server on a thread of its own. The thread
+//! holds the engine's lock only between two jobs.
 
-use crate::config::ClusterConfig;
 use crate::driver::Shared;
 use crate::limits::{HAND_OVER_PAUSE, SAVE_TIME_MAX};
 use crate::log_targets;
-use crate::os::memory;
 use crate::storage::directory::StateError;
-use crate::storage::foreign::{ForeignLocks, other_slot_warning, token_after_single};
-use crate::storage::node_files::{Names, NodeFiles};
-use std::path::Path;
+use crate::storage::node_files::NodeFiles;
 use std::sync::Arc;
 use std::sync::mpsc::{Receiver, Sender, channel};
 use std::thread::{self, Thread};
-use ticketing_engine::cluster::disk::{self, Files, Finding, OpenSettings, Outcome, Sizes, Store};
-use ticketing_engine::cluster::node::{Node, NodeSettings};
-use ticketing_engine::peer::version::Version;
-use ticketing_lock_core::Instant;
+use ticketing_engine::cluster::disk::{Files, Outcome, Store};
 use tokio::sync::oneshot;
 use tokio::time;
-use tracing::{error, info, warn};
-
-/// Opens the state directory and creates the node from its content. `log_id` must be secret and
-/// random.
-///
-/// # Errors
-/// If the directory cannot be used. The message says what to do.
-pub(crate) fn restart(
-    path: &Path,
-    config: &ClusterConfig,
-    settings: NodeSettings,
-    log_id: [u8; 32],
-    now: Instant,
-) -> Result<(Node, Store<NodeFiles>), StateError> {
-    let names = Names::new(path, &config.fingerprint());
-    let files = NodeFiles::open(names.clone())?;
-    let foreign = ForeignLocks::of_node(path, config)?;
-
-    let token_floor_min = token_after_single(path);
-    let opening = OpenSettings { token_floor_min, ..open_settings(&settings, log_id) };
-    let opened = disk::open(files, &opening, now);
-    let (store, mut startup) = opened.map_err(|error| names.explain(error))?;
-
-    if let Some(foreign) = foreign {
-        warn!(target: log_targets::NODE_DISK, "{foreign}");
-        startup.wait_for_foreign_leases(now.after(foreign.time_left));
-    }
-    match startup.finding {
-        Finding::Damaged(_) => warn!(target: log_targets::NODE_DISK, "{}", startup.finding),
-        finding @ Finding::OtherSlot(_) => {
-            warn!(
-                target: log_targets::NODE_DISK,
-                "{}",
-                other_slot_warning(path, config).unwrap_or_else(|| finding.to_string())
-            );
-        }
-        Finding::NoLog | Finding::Resumed { .. } => info!(
-            target: log_targets::NODE_DISK,
-            "{}",
-            startup.finding
-        ),
-    }
-    Ok((Node::restart(settings, startup, now), store))
-}
-
-pub(crate) fn open_settings(node: &NodeSettings, log_id: [u8; 32]) -> OpenSettings<'static> {
-    OpenSettings {
-        slot: node.bootstrap.slot,
-        version: Version::NEWEST,
-        table: node.table,
-        hash_seed: node.hash_seed,
-        seed: node.seed,
-        log_id,
-        sizes: Sizes::USUAL,
-        token_floor_min: 0,
-        memory_left: &memory::left_for_saved_locks_bytes,
-    }
-}
+use tracing::{error, warn};
 
 /// A final function for the disk thread to run on its files before it exits.
 type LastJob<F> = Box<dyn FnOnce(F) + Send>;

@@ -3,6 +3,8 @@
 //!
 //! The thread is spawned at startup, because the OS may refuse to create one later, and that must
 //! not bring down a running server.
+//!
+//! The thread also reserves disk space for the locks that a graceful stop will save.
 
 use crate::driver::{NO_SPACE, Shared};
 use crate::limits::{

@@ -2,12 +2,12 @@
 //! page asks for it.
 
 use super::observer::OnRequest;
-use crate::admin::lock_lines::ClientFields;
 use crate::driver::Shared;
 use crate::limits::{
     ADMIN_STEP_COUNT_PER_TURN, ADMIN_TURN_PAUSE, PAGE_KEY_COUNT_MAX, PAGE_KEYS_AGE_MAX,
     PAGE_SEARCH_PAUSE, PAGE_STANDBY_LOOK_COUNT_MAX, PAGE_WAITING_COUNT_MAX,
 };
+use crate::monitoring::client_fields::ClientFields;
 use serde::Serialize;
 use std::sync::Arc;
 use ticketing_engine::cluster::log::old_leases::is_client_key;

@@ -2,8 +2,8 @@
 
 use super::history::History;
 use super::hot_keys::HotKeys;
-use crate::admin::lock_lines::ClientFields;
 use crate::driver::overloads::Overload;
+use crate::monitoring::client_fields::ClientFields;
 use crate::monitoring::status::Status;
 use serde::Serialize;
 use serde_json::{Value, json};

@@ -5,7 +5,7 @@ use super::limits::{
     PEER_HANDSHAKE_TIME_MAX, PEER_PROBE_COUNT, PEER_PROBE_PAUSE, QUEUED_SIZE_BYTES_MAX,
     REDIAL_PAUSE, SPARE_FRAMES_SIZE_BYTES_MAX,
 };
-use super::{PeerStream, Peers, route};
+use super::{PeerStream, Peers, route, tls};
 use crate::driver::link_faults::LinkFault;
 use crate::log_targets;
 use crate::os::tcp;
@@ -97,7 +97,7 @@ async fn authenticate(
         set_socket_options(&stream)?;
         let mut stream: Box<dyn PeerStream> = match peers.credentials.tls() {
             None => Box::new(stream),
-            Some(tls) => Box::new(tls.connect(address, stream, &peers.threads).await?),
+            Some(config) => Box::new(tls::connect(&config, address, stream, &peers.threads).await?),
         };
         let process = handshake::dial(peers, slot, purpose, tokens, token, &mut *stream).await?;
         Ok((stream, process))

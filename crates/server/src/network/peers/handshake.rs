@@ -1,7 +1,7 @@
 //! Both sides of the handshake between nodes. See "Handshake" in the cluster protocol.
 
+use super::tls::certificate_fault;
 use super::{PeerStream, Peers};
-use crate::credentials::peer_tls::certificate_fault;
 use crate::driver::link_faults::LinkFaultKind;
 use ring::rand::{SecureRandom, SystemRandom};
 use std::fmt;

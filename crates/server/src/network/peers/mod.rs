@@ -12,6 +12,7 @@ mod links;
 mod report;
 mod route;
 mod snapshot;
+mod tls;
 
 use super::transport::background::Background;
 use crate::config::ClusterConfig;

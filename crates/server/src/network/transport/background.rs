@@ -1,5 +1,9 @@
 //! Background threads for the cryptography in TLS handshakes. A signature can take milliseconds,
 //! during which an I/O thread could serve thousands of requests.
+//!
+//! These threads have a low priority, so they must never hold the engine's mutex. They poll the
+//! entire handshake while the connection's task waits, which covers any computation that a client
+//! can trigger in it.
 
 use super::fair_queue::{FairQueue, Turn};
 use super::source::Source;

@@ -1,4 +1,4 @@
-//! Sockets, TLS, credentials, and the limits of unauthenticated connections.
+//! Sockets, TLS handshakes, the runtime, and the limits of unauthenticated connections.
 
 pub(crate) mod background;
 pub(crate) mod fair_queue;

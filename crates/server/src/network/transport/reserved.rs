@@ -1,4 +1,6 @@
 //! Reserves free ports, so that `dev` can put their numbers into its servers' settings.
+//!
+//! A port stays open from the moment at which it is chosen, so no other process can take it.
 
 use super::listener::{self, ListenError};
 use std::io;

@@ -1,4 +1,11 @@
 //! A client's byte stream, plain or over TLS.
+//!
+//! With TLS, a grant counts as delivered once rustls has accepted it. A record that is waiting for
+//! room in the socket can leave without the connection's knowledge, for example ahead of an alert
+//! that is sent during a read. We give rustls one record at a time, so at most 16 KiB of replies
+//! count as delivered without having been sent. `Connection::end` marks that record as written.
+//! Until then it counts as unwritten, so that it gets flushed and the deadline for slow readers
+//! keeps running.
 
 use super::socket::Socket;
 use crate::limits::{TLS_RECORD_PART_SIZE_BYTES_MIN, TLS_RECORD_SIZE_BYTES_MAX};

@@ -1,13 +1,8 @@
-//! TLS for incoming connections: builds the configuration from PEM files, and runs the handshake.
+//! Runs the TLS handshake of incoming connections, and explains its failures.
 
 use super::background::{Background, Offloaded};
 use super::socket::Socket;
 use super::unauthenticated::Place;
-use crate::credentials::identity::Identity;
-use crate::credentials::provider::provider;
-use crate::credentials::{Facts, Loaded, ReadFile, TlsError};
-use rustls::server::NoServerSessionStorage;
-use rustls::sign::SingleCertAndKey;
 use rustls::{AlertDescription, InvalidMessage, PeerIncompatible, ServerConfig};
 use std::future::poll_fn;
 use std::io;
@@ -20,27 +15,6 @@ use tokio_rustls::{Accept, TlsAcceptor};
 /// The most that the server sends before it signs. A `HelloRetryRequest` and the record after it
 /// take 99 bytes, while the smallest certificate with a signature takes several hundred.
 const RETRY_REQUEST_SIZE_BYTES_MAX: u64 = 128;
-
-/// Creates the TLS configuration for clients.
-///
-/// # Errors
-/// If a file cannot be used. The message names it and says what to do.
-pub(crate) fn server_config(
-    cert: &ReadFile,
-    key: &ReadFile,
-) -> Result<Loaded<ServerConfig>, TlsError> {
-    let identity = Identity::read("TICKETING_TLS_CERT", cert, "TICKETING_TLS_KEY", key)?;
-    let mut config = ServerConfig::builder_with_provider(provider())
-        .with_protocol_versions(&[&rustls::version::TLS13, &rustls::version::TLS12])
-        .expect("the provider supports both")
-        .with_no_client_auth()
-        .with_cert_resolver(Arc::new(SingleCertAndKey::from(identity.keys)));
-    // Disable session resumption: connections are long-lived, and a full handshake doesn't delay
-    // other clients.
-    config.session_storage = Arc::new(NoServerSessionStorage {});
-    config.send_tls13_tickets = 0;
-    Ok(Loaded::new(config, Facts::Certificate(identity.certificate)))
-}
 
 /// Performs the server's side of a TLS handshake on the background threads. After the first step,
 /// the connection is charged `state_place_count` units of the memory budget for its TLS state.

@@ -1,4 +1,6 @@
 //! Runs the command of `dev -- COMMAND`. It shares our console, so Ctrl-C needs no forwarding.
+//!
+//! If `dev` dies, a job object kills the command.
 
 use super::signals::{Signal, Signals};
 use crate::log_targets;
