@@ -22,7 +22,7 @@ use crate::limits::{
     PROCESS_PAUSE_TIME_MIN, READ_SIZE_BYTES, SOCKET_DELAY_TIME_MIN, TIMER_SLEEP_MAX,
 };
 use crate::os::memory;
-use engines::Engines;
+use engines::{Engines, either};
 use link_faults::LinkFaults;
 use most_keys::MostKeys;
 use outcomes::Outcomes;
@@ -35,6 +35,7 @@ use std::task::Waker;
 use std::thread::Thread;
 use std::time::Duration;
 use ticketing_engine::cluster::node::Node;
+use ticketing_engine::requests::access::logins::open::OpenSessions;
 use ticketing_engine::requests::access::logins::{Login, LoginRefusal, TokenId};
 use ticketing_engine::requests::sessions::clients::ClientInfo;
 use ticketing_engine::requests::sessions::holders::Holders;
@@ -171,12 +172,12 @@ impl Shared {
 
     /// Reserves a session ID. Returns `None` if all session indexes are in use.
     pub(crate) fn reserve(&self, random: u64) -> Option<SessionId> {
-        self.lock().engine.reserve(random)
+        either!(&mut self.lock().engine, |engine| engine.reserve(random))
     }
 
     /// Gives up a reserved session.
     pub(crate) fn cancel(&self, session: SessionId) {
-        self.lock().engine.cancel(session);
+        either!(&mut self.lock().engine, |engine| engine.cancel(session));
     }
 
     /// Opens a reserved session once the client at `peer` has authenticated.
@@ -194,8 +195,10 @@ impl Shared {
             state.heard_at.resize(index + 1, now);
         }
         state.heard_at[index] = now;
-        state.engine.record_client(session, peer, memory::left_for_locks_bytes() == 0);
-        state.engine.open_as(session, login)?;
+        either!(&mut state.engine, |engine| {
+            engine.record_client(session, peer, memory::left_for_locks_bytes() == 0);
+            engine.open_as(session, login)
+        })?;
         self.turns.record_opened();
         Ok(())
     }
@@ -209,24 +212,27 @@ impl Shared {
         grace: Option<Duration>,
     ) -> Vec<ClientInfo> {
         self.change(|state, now| {
-            let ended = state.engine.review_logins(accepted, grace, now).into_iter();
-            ended.map(|session| state.engine.holders().of_session(session)).collect()
+            either!(&mut state.engine, |engine| {
+                let ended = engine.review_logins(accepted, grace, now).into_iter();
+                ended.map(|session| engine.holders().of_session(session)).collect()
+            })
         })
     }
 
     /// The logins in use, each with its number of open sessions. A login may appear more than once.
     pub(crate) fn logins(&self) -> Vec<(Login, u32)> {
-        self.lock().engine.logins()
+        either!(&mut self.lock().engine, |engine| OpenSessions::of(engine).logins())
     }
 
     /// The name of an open session's application, if it has one.
     pub(crate) fn application(&self, session: SessionId) -> Option<String> {
-        self.lock().engine.holders().of_session(session).application().map(str::to_owned)
+        let client = either!(&self.lock().engine, |engine| engine.holders().of_session(session));
+        client.application().map(str::to_owned)
     }
 
     /// The address of a session's client, if it is still known.
     pub(crate) fn peer(&self, session: SessionId) -> Option<SocketAddr> {
-        self.lock().engine.holders().of_session(session).address
+        either!(&self.lock().engine, |engine| engine.holders().of_session(session)).address
     }
 
     /// Calls `read` with the lock table and its clients' details, blocking all requests meanwhile.
@@ -235,38 +241,41 @@ impl Shared {
         read: impl FnOnce(&LockTable, Holders<'_>, Instant) -> T,
     ) -> T {
         let state = self.lock();
-        read(state.engine.table(), state.engine.holders(), self.clock.now())
+        let (table, holders) = either!(&state.engine, |engine| (engine.table(), engine.holders()));
+        read(table, holders, self.clock.now())
     }
 
     /// Revokes the grant that holds this key with this token, and returns its holder, if any. On a
     /// server with a log, this only takes effect once it is committed.
     pub(crate) fn free(&self, key: &[u8], token: Token) -> Option<ClientInfo> {
-        self.change(|state, now| state.engine.free(key, token, now))
+        self.change(|state, now| either!(&mut state.engine, |engine| engine.free(key, token, now)))
     }
 
     /// Takes the expired locks that have to be logged.
     pub(crate) fn take_expiries(&self) -> ExpiryReport {
-        self.lock().engine.take_expiries(self.clock.now())
+        either!(&mut self.lock().engine, |engine| engine.take_expiries(self.clock.now()))
     }
 
     /// Takes the busy keys that have to be logged.
     pub(crate) fn take_busy_keys(&self) -> Vec<BusyKey> {
-        self.lock().engine.take_busy_keys(self.clock.now())
+        either!(&mut self.lock().engine, |engine| engine.take_busy_keys(self.clock.now()))
     }
 
     /// Takes the unresponsive clients that were skipped in a queue and have yet to be logged, each
     /// with how long it had been silent.
     pub(crate) fn take_skipped(&self) -> Vec<(ClientInfo, Duration)> {
-        self.lock().engine.take_skipped(self.clock.now())
+        either!(&mut self.lock().engine, |engine| engine.take_skipped(self.clock.now()))
     }
 
     /// Begins or cancels a drain.
     pub(crate) fn set_draining(&self, is_on: bool) {
-        self.change(|state, now| state.engine.set_draining(is_on, now));
+        self.change(|state, now| {
+            either!(&mut state.engine, |engine| engine.set_draining(is_on, now))
+        });
     }
 
     pub(crate) fn is_draining(&self) -> bool {
-        self.lock().engine.is_draining()
+        either!(&self.lock().engine, |engine| engine.is_draining())
     }
 
     /// Whether lease lengths are recorded, so that the server knows how long leases granted before
@@ -295,16 +304,19 @@ impl Shared {
 
         // Under full load the timer task may run late, so every turn handles expired deadlines too.
         self.handle_due(&mut state, now);
-        state.engine.set_memory_left(memory::left_for_locks_bytes());
-
         if input_size > 0 {
             state.heard_at[session.index() as usize] = now;
         }
-        let turn = state.engine.turn(session, &input[..input_size], now, out);
-        let excess_bytes = memory::excess_bytes();
-        if excess_bytes > 0 {
-            state.engine.relieve(excess_bytes, now);
-        }
+
+        let turn = either!(&mut state.engine, |engine| {
+            engine.set_memory_left(memory::left_for_locks_bytes());
+            let turn = engine.turn(session, &input[..input_size], now, out);
+            let excess_bytes = memory::excess_bytes();
+            if excess_bytes > 0 {
+                engine.relieve(excess_bytes, now);
+            }
+            turn
+        });
 
         state.collect(wakers);
         let wants_disk = turn == Turn::Stall || state.engine.wants_disk();
@@ -323,26 +335,28 @@ impl Shared {
     pub(crate) fn set_backlog(&self, session: SessionId, backlog: Backlog) {
         let mut state = self.lock();
         let now = self.clock.now();
-        state.engine.set_backlog(session, backlog, now);
+        either!(&mut state.engine, |engine| engine.set_backlog(session, backlog, now));
     }
 
     /// Removes a batch of a disconnected session's waiters. Returns whether there may be more.
     pub(crate) fn leave_queues(&self, session: SessionId) -> bool {
-        self.change(|state, now| state.engine.leave_queues(session, now))
+        self.change(|state, now| {
+            either!(&mut state.engine, |engine| engine.leave_queues(session, now))
+        })
     }
 
     /// Records whether the session's connection is buffering a large, incomplete TLS record.
     pub(crate) fn set_large_part(&self, session: SessionId, has_large_part: bool) {
         let mut state = self.lock();
         let now = self.clock.now();
-        state.engine.set_large_part(session, has_large_part, now);
+        either!(&mut state.engine, |engine| engine.set_large_part(session, has_large_part, now));
     }
 
     pub(crate) fn close(&self, session: SessionId, outgoing: &Outgoing) {
         self.turns.record_closed();
         self.change(|state, now| {
             state.session_wakers[session.index() as usize] = None;
-            state.engine.close(session, outgoing, now);
+            either!(&mut state.engine, |engine| engine.close(session, outgoing, now));
         });
     }
 
@@ -370,17 +384,20 @@ impl Shared {
     /// Does one step of freeing the lock table's unused memory. Returns whether it made progress.
     pub(crate) fn shrink_step(&self) -> bool {
         let Ok(_table_layout) = self.table_layout.try_write() else { return false };
-        self.change(|state, now| state.engine.shrink_step(memory::left_for_locks_bytes(), now))
+        self.change(|state, now| {
+            let bytes_left = memory::left_for_locks_bytes();
+            either!(&mut state.engine, |engine| engine.shrink_step(bytes_left, now))
+        })
     }
 
     /// Ends every session.
     pub(crate) fn shut_down(&self) {
-        self.change(|state, now| state.engine.shut_down(now));
+        self.change(|state, now| either!(&mut state.engine, |engine| engine.shut_down(now)));
     }
 
     /// After [`Self::shut_down`], ends the sessions with unwritten replies. Returns how many.
     pub(crate) fn abandon_unread(&self) -> usize {
-        self.change(|state, _| state.engine.abandon_unread())
+        self.change(|state, _| either!(&mut state.engine, |engine| engine.abandon_unread()))
     }
 
     pub(crate) fn wanted(&self) -> Option<Persisted> {
@@ -398,7 +415,7 @@ impl Shared {
     }
 
     pub(crate) fn counters(&self) -> Counters {
-        self.lock().engine.counters()
+        either!(&self.lock().engine, |engine| engine.counters())
     }
 
     /// How much longer a single server must wait at startup, usually for old leases to expire.
@@ -420,7 +437,8 @@ impl Shared {
         change: impl FnOnce(&mut Engine<Node>, Instant) -> T,
     ) -> Option<T> {
         self.change(|state, now| {
-            state.engine.set_memory_left(memory::left_for_locks_bytes());
+            let bytes_left = memory::left_for_locks_bytes();
+            either!(&mut state.engine, |engine| engine.set_memory_left(bytes_left));
             state.engine.cluster().map(|engine| change(engine, now))
         })
     }
@@ -484,20 +502,20 @@ impl State {
         // server has stalled, for example because the process was paused.
         let delay = self.due_at.max(self.timeouts_handled_at).until(now);
         if delay >= PROCESS_PAUSE_TIME_MIN {
-            self.engine.restart_deadlines(now);
+            either!(&mut self.engine, |engine| engine.restart_deadlines(now));
         }
         self.timeouts_handled_at = now;
-        self.engine.handle_timeouts(now);
+        either!(&mut self.engine, |engine| engine.handle_timeouts(now));
         let sleep = Instant::from_nanos(now.as_nanos() + TIMER_SLEEP_MAX.as_nanos() as u64);
-        self.due_at = self.engine.next_deadline().map_or(sleep, |next| next.min(sleep));
+        let deadline = either!(&self.engine, |engine| engine.next_deadline());
+        self.due_at = deadline.map_or(sleep, |next| next.min(sleep));
         delay
     }
 
     fn collect(&mut self, wakers: &mut Vec<Waker>) {
-        let Self { engine, session_wakers, .. } = self;
-        for index in engine.drain_woken() {
+        for index in either!(&mut self.engine, |engine| engine.drain_woken()) {
             // A task without a waker hasn't started yet. Its first poll calls the engine anyway.
-            wakers.extend(session_wakers[index as usize].clone());
+            wakers.extend(self.session_wakers[index as usize].clone());
         }
     }
 }
@@ -549,14 +567,16 @@ mod tests {
     }
 
     fn turn(state: &mut State, input: &[u8]) {
-        let session = state.engine.reserve(0).expect("room");
-        assert_eq!(state.engine.open_as(session, Login { token: [0; 32], rights: None }), Ok(()));
-        let _ = state.engine.turn(session, input, START, &mut Vec::new());
+        either!(&mut state.engine, |engine| {
+            let session = engine.reserve(0).expect("room");
+            assert_eq!(engine.open_as(session, Login { token: [0; 32], rights: None }), Ok(()));
+            let _ = engine.turn(session, input, START, &mut Vec::new());
+        });
     }
 
     fn is_woken_at(state: &mut State, milliseconds: u64) -> bool {
         state.handle_timeouts(after(milliseconds));
-        state.engine.drain_woken().len() > 0
+        either!(&mut state.engine, |engine| engine.drain_woken()).len() > 0
     }
 
     #[test]
@@ -587,7 +607,7 @@ mod tests {
         let mut state = begun();
         let frames: Vec<u8> = (2..60 * DUE_COUNT_PER_TURN_MAX as u64).flat_map(acquire).collect();
         turn(&mut state, &frames);
-        state.engine.drain_woken();
+        either!(&mut state.engine, |engine| engine.drain_woken());
         let frame = FRAME_TIME_MAX.as_millis() as u64;
         for milliseconds in (1_200..frame).step_by(400) {
             assert!(!is_woken_at(&mut state, milliseconds));

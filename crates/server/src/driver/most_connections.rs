@@ -1,11 +1,13 @@
 //! Finds the client that has used up the connection limit. The refused clients are usually others.
 
 use super::Shared;
+use super::engines::either;
 use crate::limits::ADMIN_STEP_COUNT_PER_TURN;
 use std::collections::BTreeMap;
 use std::fmt;
 use std::net::IpAddr;
 use std::sync::Arc;
+use ticketing_engine::requests::access::logins::open::OpenSessions;
 
 /// The client with the most connections. Connections are grouped by host and client name.
 pub(super) struct MostConnections {
@@ -17,7 +19,8 @@ pub(super) struct MostConnections {
 impl MostConnections {
     /// Scans every connection, so call this once per log line rather than for each refusal.
     pub(super) async fn find(shared: &Shared) -> Option<Self> {
-        let sessions = shared.lock().engine.sessions_of(None);
+        let sessions =
+            either!(&mut shared.lock().engine, |engine| OpenSessions::of(engine).list(None));
         let mut counts = BTreeMap::<_, usize>::new();
         for piece in sessions.chunks(ADMIN_STEP_COUNT_PER_TURN as usize) {
             shared.turns.wait().await;

@@ -3,6 +3,7 @@
 //! remedy. So the log explains the errors that clients see, but clients can't fill a disk with it.
 
 use super::Shared;
+use super::engines::either;
 use super::most_connections::MostConnections;
 use crate::limits::{REFUSAL_LOG_PAUSE, REFUSAL_LOOK_PAUSE};
 use crate::log_targets;
@@ -271,7 +272,8 @@ impl Shared {
             self.outcomes.set(limit.into(), count, peer, &limit);
         }
 
-        let ForeignKeys { count, last, key } = self.lock().engine.foreign_keys().clone();
+        let ForeignKeys { count, last, key } =
+            either!(&self.lock().engine, |engine| engine.foreign_keys().clone());
         if let Some((session, rights)) = last {
             let reason = format!(
                 "application {} may not use the key {}; correct the key, or add a matching prefix \

@@ -1,7 +1,9 @@
 //! Reports when each connection last received input, and ends silent connections.
 
 use super::Shared;
+use super::engines::either;
 use std::net::SocketAddr;
+use ticketing_engine::requests::access::logins::open::OpenSessions;
 use ticketing_lock_core::{Instant, SessionId};
 
 /// A snapshot of an open connection's activity.
@@ -18,20 +20,24 @@ impl Shared {
     /// Returns the activity of an application's connections, or of all connections for `None`.
     pub(crate) fn heard(&self, application: Option<&str>) -> Vec<Heard> {
         let mut state = self.lock();
-        let sessions = state.engine.sessions_of(application).into_iter();
+        let sessions =
+            either!(&mut state.engine, |engine| OpenSessions::of(engine).list(application));
         let heard = |(session, has_waiters): (SessionId, bool)| {
-            let address = state.engine.holders().of_session(session).address;
+            let address =
+                either!(&state.engine, |engine| engine.holders().of_session(session)).address;
             let index = session.index();
             Heard { session, address, at: state.heard_at[index as usize], has_waiters }
         };
-        sessions.map(heard).collect()
+        sessions.into_iter().map(heard).collect()
     }
 
     /// Ends a connection unless it has had input since `heard`. Returns whether it was ended.
     pub(crate) fn end_silent(&self, heard: &Heard) -> bool {
         self.change(|state, now| {
             state.heard_at[heard.session.index() as usize] == heard.at
-                && state.engine.end_lost(heard.session, now)
+                && either!(&mut state.engine, |engine| {
+                    OpenSessions::of(engine).end_lost(heard.session, now)
+                })
         })
     }
 }
