@@ -10,6 +10,7 @@ pub(crate) mod engines;
 pub(crate) mod link_faults;
 mod most_connections;
 pub(crate) mod most_keys;
+pub(crate) mod node;
 pub(crate) mod outcomes;
 pub(crate) mod overloads;
 pub(crate) mod propose;
@@ -431,7 +432,7 @@ impl Shared {
     }
 
     /// Calls `change` with the engine of a cluster node or durable single server. Returns `None` on
-    /// a single server that isn't durable.
+    /// a single server that isn't durable. Tasks that never run there use [`node::SharedNode`].
     pub(crate) fn cluster<T>(
         &self,
         change: impl FnOnce(&mut Engine<Node>, Instant) -> T,

@@ -5,9 +5,8 @@
 //! timer is only needed if commits are slow, as between distant nodes: the engine then spreads
 //! entries over the time that a commit takes.
 
-use super::Shared;
+use super::node::SharedNode;
 use std::pin::pin;
-use std::sync::Arc;
 use std::time::Duration;
 use ticketing_lock_core::Instant;
 use tokio::sync::Notify;
@@ -18,7 +17,7 @@ const GATHER_POLL_COUNT_MAX: usize = 5;
 /// A leader stops polling for more requests once it has been gathering an entry for this long.
 const GATHER_TIME_MAX: Duration = Duration::from_millis(1);
 
-pub(crate) async fn propose(shared: Arc<Shared>) {
+pub(crate) async fn propose(shared: SharedNode) {
     let mut pause = None;
     loop {
         match pause {
@@ -26,11 +25,10 @@ pub(crate) async fn propose(shared: Arc<Shared>) {
             None => shared.proposals.notified().await,
         }
         gather(&shared.proposals, || shared.now()).await;
-        let proposed = shared.cluster(|engine, now| {
+        pause = shared.engine(|engine, now| {
             engine.propose(now);
             engine.proposal_pause(now)
         });
-        pause = proposed.flatten();
     }
 }
 

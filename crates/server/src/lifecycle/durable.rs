@@ -11,7 +11,7 @@ use crate::driver::Shared;
 use crate::driver::change_log::ChangeLog;
 use crate::driver::disk::node::NodeDisk;
 use crate::driver::disk::single::NO_ANSWER;
-use crate::driver::engines::Engines;
+use crate::driver::node::SharedNode;
 use crate::limits::{DISK_REPORT_PAUSE, HAND_OVER_PAUSE, HAND_OVER_TIME_MAX, SAVE_TIME_MAX};
 use crate::log_targets;
 use crate::storage::directory::StateError;
@@ -31,7 +31,6 @@ use tokio::time;
 use tracing::{error, info, warn};
 
 /// The thread that writes the log.
-#[derive(Debug)]
 pub(crate) struct DurableDisk {
     thread: NodeDisk<DurableFiles>,
     displacement: Displacement,
@@ -43,7 +42,7 @@ pub(crate) fn durable_server(
     settings: &Settings,
     path: &Path,
     clock: Clock,
-) -> Result<(Arc<Shared>, DurableDisk), StartError> {
+) -> Result<(SharedNode, DurableDisk), StartError> {
     let now = clock.now();
     let EngineSettings { connection_count_max, in_flight_count_max, table, hash_seed, .. } =
         engine_settings(settings, now)?;
@@ -65,7 +64,7 @@ pub(crate) fn durable_server(
     engine.allow_long_holds(settings.long_holds);
     store.files_mut().use_log(engine.table().token_last()).map_err(StartError::State)?;
 
-    let shared = Arc::new(Shared::new(Engines::Cluster(Box::new(engine)), clock));
+    let shared = SharedNode::new(engine, clock);
     let displacement = store.files_mut().state().displacement();
     let thread = NodeDisk::start(store, &shared).map_err(StartError::State)?;
     Ok((shared, DurableDisk { thread, displacement }))
@@ -174,13 +173,13 @@ impl Opening<'_> {
 
 /// Logs when the disk fails and when it recovers. Only returns if another server has taken over the
 /// directory.
-async fn watch_disk(shared: &Shared, displacement: Displacement) {
+async fn watch_disk(shared: &SharedNode, displacement: Displacement) {
     let mut log = ChangeLog::default();
     while !displacement.has_happened() {
         let _ = time::timeout(DISK_REPORT_PAUSE, shared.events.notified()).await;
 
         let now = shared.now();
-        while let Some(event) = shared.cluster(|engine, _| engine.take_event()).flatten() {
+        while let Some(event) = shared.engine(|engine, _| engine.take_event()) {
             match event {
                 NodeEvent::DiskFailing(reason) => log.add(now, move |skipped| {
                     error!(
@@ -209,10 +208,10 @@ async fn watch_disk(shared: &Shared, displacement: Displacement) {
 
 /// Begins a graceful stop: refuses new requests, and waits up to [`HAND_OVER_TIME_MAX`] for pending
 /// ones to be answered.
-pub(crate) async fn answer_requests(shared: &Shared) {
-    shared.cluster(|engine, now| engine.begin_hand_over(now));
+pub(crate) async fn answer_requests(shared: &SharedNode) {
+    shared.engine(|engine, now| engine.begin_hand_over(now));
     let answered = async {
-        while shared.cluster(|engine, now| engine.is_handed_over(now)) == Some(false) {
+        while !shared.engine(|engine, now| engine.is_handed_over(now)) {
             time::sleep(HAND_OVER_PAUSE).await;
         }
     };
@@ -222,7 +221,7 @@ pub(crate) async fn answer_requests(shared: &Shared) {
 
 impl DurableDisk {
     /// Logs disk failures. The future completes if another server takes over the directory.
-    pub(crate) fn watch<'a>(&self, shared: &'a Shared) -> impl Future<Output = ()> + use<'a> {
+    pub(crate) fn watch<'a>(&self, shared: &'a SharedNode) -> impl Future<Output = ()> + use<'a> {
         watch_disk(shared, self.displacement.clone())
     }
 
@@ -230,7 +229,7 @@ impl DurableDisk {
     /// non-durable server.
     pub(crate) async fn close(self, shared: Arc<Shared>) {
         let until = time::Instant::now() + SAVE_TIME_MAX;
-        self.thread.close(&shared).await;
+        self.thread.close().await;
         let written = self.thread.end_with(move |files| {
             let stopped = shared.take_final_state().ok_or("the log is not complete")?;
             files.state().write_out_of_log(&stopped).map_err(|error| error.to_string())?;

@@ -14,7 +14,7 @@ use crate::credentials::{Files, PeerCredentials};
 use crate::driver::Shared;
 use crate::driver::disk::node::NodeDisk;
 use crate::driver::disk::single::Disk;
-use crate::driver::engines::Engines;
+use crate::driver::node::SharedNode;
 use crate::driver::propose::propose;
 use crate::limits::{
     HAND_OVER_PAUSE, HAND_OVER_TIME_MAX, REDIRECT_TIME, SHUTDOWN_TIME_MAX, STOP_PATIENCE,
@@ -46,12 +46,13 @@ use tracing::{error, info, warn};
 pub(super) enum Role {
     /// A single server that isn't durable. The `Disk` is `None` without a state directory.
     Single(Option<Disk>),
-    Durable(DurableDisk),
+    Durable(SharedNode, DurableDisk),
     Node(Box<ClusterNode>),
 }
 
-/// The state that a cluster node needs in addition to its engine.
+/// A cluster node's engine, and the parts that connect it to its peers and its disk.
 pub(super) struct ClusterNode {
+    shared: SharedNode,
     config: ClusterConfig,
     listener: TcpListener,
     peers: Arc<Peers>,
@@ -104,11 +105,11 @@ impl Role {
             }
             (None, Some(path)) => {
                 let (shared, disk) = durable_server(settings, path, clock)?;
-                Ok((shared, Self::Durable(disk)))
+                Ok((shared.to_shared(), Self::Durable(shared, disk)))
             }
             (Some(config), _) => {
-                let (shared, node) = cluster_node(settings, config, files, ports, clock)?;
-                Ok((shared, Self::Node(Box::new(node))))
+                let node = cluster_node(settings, config, files, ports, clock)?;
+                Ok((node.shared.to_shared(), Self::Node(Box::new(node))))
             }
         }
     }
@@ -117,7 +118,7 @@ impl Role {
     /// must cover.
     pub(super) fn identity(&self) -> (Mode, [u8; 32]) {
         match self {
-            Self::Single(_) | Self::Durable(_) => (Mode::Single, SINGLE_FINGERPRINT),
+            Self::Single(_) | Self::Durable(..) => (Mode::Single, SINGLE_FINGERPRINT),
             Self::Node(node) => {
                 let self_slot = Slot::new(node.config.slot).expect("checked against the slots");
                 (Mode::Cluster { self_slot }, node.config.fingerprint())
@@ -144,17 +145,17 @@ impl Role {
                 let disk = (end == End::Stopped).then_some(AnyDisk::Single(disk));
                 (end, time::Instant::now(), STOP_PATIENCE, disk)
             }
-            Self::Durable(disk) => {
-                workers.spawn(propose(Arc::clone(shared)));
-                let end = serve_alone(stop, disk.watch(shared)).await;
+            Self::Durable(shared, disk) => {
+                workers.spawn(propose(shared.clone()));
+                let end = serve_alone(stop, disk.watch(&shared)).await;
                 let begun = time::Instant::now();
-                durable::answer_requests(shared).await;
+                durable::answer_requests(&shared).await;
                 (end, begun, STOP_PATIENCE, (end == End::Stopped).then_some(AnyDisk::Durable(disk)))
             }
             Self::Node(node) => {
-                let ClusterNode { listener, peers, compared, disk, .. } = *node;
+                let ClusterNode { shared, listener, peers, compared, disk, .. } = *node;
                 peers.start(listener, compared, workers);
-                let (end, begun) = serve_in_cluster(shared, &peers, stop).await;
+                let (end, begun) = serve_in_cluster(&shared, &peers, stop).await;
                 (end, begun, SHUTDOWN_TIME_MAX, disk.map(AnyDisk::Node))
             }
         };
@@ -187,7 +188,7 @@ impl Stopping {
             }
             Some(AnyDisk::Node(disk)) => {
                 end(None).await;
-                disk.close(&shared).await;
+                disk.close().await;
             }
         }
     }
@@ -244,7 +245,7 @@ async fn serve_alone(stop: impl Future<Output = ()>, displaced: impl Future<Outp
 /// Serves as a cluster node until it has to exit, or until `stop` completes, after which it tries
 /// to hand over leadership. Returns the reason, and the time at which the shutdown began.
 async fn serve_in_cluster(
-    shared: &Shared,
+    shared: &SharedNode,
     peers: &Peers,
     stop: impl Future<Output = ()>,
 ) -> (End, time::Instant) {
@@ -254,8 +255,8 @@ async fn serve_in_cluster(
     }
 
     let begun = time::Instant::now();
-    shared.cluster(|engine, now| engine.begin_hand_over(now));
-    let is_handed_over = || shared.cluster(|engine, now| engine.is_handed_over(now)) != Some(false);
+    shared.engine(|engine, now| engine.begin_hand_over(now));
+    let is_handed_over = || shared.engine(|engine, now| engine.is_handed_over(now));
     let handed_over = async {
         loop {
             while !is_handed_over() {
@@ -328,7 +329,7 @@ fn cluster_node(
     files: &mut Files,
     ports: &mut ReservedPorts,
     clock: Clock,
-) -> Result<(Arc<Shared>, ClusterNode), StartError> {
+) -> Result<ClusterNode, StartError> {
     let credentials = PeerCredentials::read(settings, files).map_err(StartError::Credentials)?;
     settings.slot_warnings().for_each(|warning| warn!(target: log_targets::ROLE, "{warning}"));
     start_lookup_thread();
@@ -367,16 +368,16 @@ fn cluster_node(
     let mut engine = Engine::over(locks, connection_count_max, in_flight_count_max);
     engine.allow_long_holds(settings.long_holds);
     engine.allow_auto_step_down(settings.auto_step_down);
-    let shared = Arc::new(Shared::new(Engines::Cluster(Box::new(engine)), clock));
+    let shared = SharedNode::new(engine, clock);
 
     let disk = store.map(|store| NodeDisk::start(store, &shared));
     let disk = disk.transpose().map_err(StartError::State)?;
-    let peers = Peers::new(Arc::clone(&shared), config.clone(), bootstrap.incarnation, credentials)
+    let peers = Peers::new(shared.clone(), config.clone(), bootstrap.incarnation, credentials)
         .map_err(StartError::Thread)?;
 
     let tokens = files.client_tokens().expect("those of clients are read first");
     let compared = OwnSettings::new(settings, tokens, files.operator_tokens());
-    Ok((shared, ClusterNode { config, listener, peers, compared, disk }))
+    Ok(ClusterNode { shared, config, listener, peers, compared, disk })
 }
 
 /// The end of the bootstrap window on this process's clock.

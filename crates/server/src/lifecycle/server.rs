@@ -262,7 +262,7 @@ impl fmt::Display for Server {
         }
         match &self.role {
             Role::Single(_) => Ok(()),
-            Role::Durable(_) => f.write_str(" durable=on"),
+            Role::Durable(..) => f.write_str(" durable=on"),
             Role::Node(node) => node.fmt(f),
         }
     }

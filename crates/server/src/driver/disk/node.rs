@@ -1,12 +1,11 @@
 //! Writes the log of a cluster node or a durable single server on a thread of its own. The thread
 //! holds the engine's lock only between two jobs.
 
-use crate::driver::Shared;
+use crate::driver::node::SharedNode;
 use crate::limits::{HAND_OVER_PAUSE, SAVE_TIME_MAX};
 use crate::log_targets;
 use crate::storage::directory::StateError;
 use crate::storage::node_files::NodeFiles;
-use std::sync::Arc;
 use std::sync::mpsc::{Receiver, Sender, channel};
 use std::thread::{self, Thread};
 use ticketing_engine::cluster::disk::{Files, Outcome, Store};
@@ -18,28 +17,28 @@ use tracing::{error, warn};
 type LastJob<F> = Box<dyn FnOnce(F) + Send>;
 
 /// A handle to the thread that writes a node's files. Dropping it tells the thread to exit.
-#[derive(Debug)]
 pub(crate) struct NodeDisk<F = NodeFiles> {
+    shared: SharedNode,
     thread: Thread,
     last: Sender<LastJob<F>>,
 }
 
 impl<F: Files + Send + 'static> NodeDisk<F> {
-    pub(crate) fn start(store: Store<F>, shared: &Arc<Shared>) -> Result<Self, StateError> {
-        let own = Arc::clone(shared);
+    pub(crate) fn start(store: Store<F>, shared: &SharedNode) -> Result<Self, StateError> {
+        let own = shared.clone();
         let (last, ends) = channel();
         let run = move || write_jobs(store, &own, &ends);
         let spawned = thread::Builder::new().name("disk".into()).spawn(run);
         let thread = spawned.map_err(StateError::Thread)?.thread().clone();
         shared.set_disk_thread(thread.clone());
-        Ok(Self { thread, last })
+        Ok(Self { shared: shared.clone(), thread, last })
     }
 
     /// Flushes the node's remaining state at shutdown. A timeout is safe, because everything that
     /// the node has acknowledged is already durable.
-    pub(crate) async fn close(&self, shared: &Shared) {
+    pub(crate) async fn close(&self) {
         let closed = async {
-            while shared.cluster(|engine, now| engine.close_directory(now)) == Some(false) {
+            while !self.shared.engine(|engine, now| engine.close_directory(now)) {
                 time::sleep(HAND_OVER_PAUSE).await;
             }
         };
@@ -73,20 +72,20 @@ impl<F> Drop for NodeDisk<F> {
     }
 }
 
-fn write_jobs<F: Files>(mut store: Store<F>, shared: &Shared, last: &Receiver<LastJob<F>>) {
+fn write_jobs<F: Files>(mut store: Store<F>, shared: &SharedNode, last: &Receiver<LastJob<F>>) {
     let mut done = None;
     loop {
         if let Ok(last) = last.try_recv() {
             return last(store.into_files());
         }
 
-        let next = shared.cluster(|engine, now| {
+        let next = shared.engine(|engine, now| {
             if let Some((job, result)) = done.take() {
                 engine.finish_job(job, result, now);
             }
             engine.take_job(now)
         });
-        let Some(job) = next.flatten() else {
+        let Some(job) = next else {
             thread::park();
             continue;
         };

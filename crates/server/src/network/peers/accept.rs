@@ -155,7 +155,7 @@ async fn serve(peers: &Peers, mut stream: Box<dyn PeerStream>, hello: DialerHell
     }
 
     peers.links.opened(slot, incarnation);
-    peers.shared.cluster(|engine, _| engine.peer_connected(slot, incarnation));
+    peers.shared.engine(|engine, _| engine.peer_connected(slot, incarnation));
 
     let error = read(peers, slot, incarnation, stream).await;
     let is_broken = error.kind() == io::ErrorKind::InvalidData;
@@ -171,7 +171,7 @@ async fn serve(peers: &Peers, mut stream: Box<dyn PeerStream>, hello: DialerHell
     }
 
     if peers.links.closed(slot, incarnation) {
-        peers.shared.cluster(|engine, now| engine.peer_closed(slot, incarnation, now));
+        peers.shared.engine(|engine, now| engine.peer_closed(slot, incarnation, now));
     }
 }
 
@@ -192,7 +192,7 @@ async fn read(
             Ok(message) => message,
             Err(fault) => return violation(&fault),
         };
-        if let Some(Err(fault)) = peers.handle(slot, incarnation, message) {
+        if let Err(fault) = peers.handle(slot, incarnation, message) {
             return violation(&fault.0);
         }
     }

@@ -29,11 +29,11 @@ pub(super) async fn maintain_link(peers: Arc<Peers>, slot: u8) {
                 info!(target: log_targets::PEER_DIAL, slot, "connected to peer");
                 last_refusal.clear();
                 peers.shared.link_faults.set(slot, Ok(()));
-                peers.shared.cluster(|engine, _| engine.set_link(slot, Some(process)));
+                peers.shared.engine(|engine, _| engine.set_link(slot, Some(process)));
 
                 let error = run_link(&peers, slot, stream).await;
                 debug!(target: log_targets::PEER_DIAL, slot, %error, "disconnected from peer");
-                peers.shared.cluster(|engine, now| {
+                peers.shared.engine(|engine, now| {
                     engine.set_link(slot, None);
                     engine.peer_closed(slot, process.incarnation, now);
                 });
@@ -136,8 +136,7 @@ async fn write(peers: &Peers, slot: u8, mut writer: WriteHalf<Box<dyn PeerStream
         }
 
         peers.shared.peers[usize::from(slot)].notified().await;
-        let taken = peers.shared.cluster(|engine, _| engine.take_frames(slot, frames));
-        frames = taken.unwrap_or_default();
+        frames = peers.shared.engine(|engine, _| engine.take_frames(slot, frames));
         if frames.remaining() > QUEUED_SIZE_BYTES_MAX {
             return io::Error::other("the peer is too far behind");
         }

@@ -18,7 +18,7 @@ use super::transport::background::Background;
 use crate::config::ClusterConfig;
 use crate::credentials::PeerCredentials;
 use crate::credentials::comparison::{OwnSettings, client_facing_flags};
-use crate::driver::Shared;
+use crate::driver::node::SharedNode;
 use crate::driver::propose::propose;
 use crate::driver::warning_limit::WarningLimit;
 use links::Links;
@@ -42,7 +42,7 @@ const REPORT_PAUSE: Duration = Duration::from_millis(500);
 
 /// The state shared by all tasks that communicate with other nodes.
 pub(crate) struct Peers {
-    shared: Arc<Shared>,
+    shared: SharedNode,
     config: ClusterConfig,
     incarnation: Incarnation,
     credentials: PeerCredentials,
@@ -58,7 +58,7 @@ pub(crate) struct Peers {
 
 impl Peers {
     pub(crate) fn new(
-        shared: Arc<Shared>,
+        shared: SharedNode,
         config: ClusterConfig,
         incarnation: Incarnation,
         credentials: PeerCredentials,
@@ -90,16 +90,16 @@ impl Peers {
         for slot in (0..self.config.slot_count()).filter(|slot| *slot != self.config.slot) {
             tasks.spawn(dial::maintain_link(Arc::clone(self), slot));
         }
-        tasks.spawn(propose(Arc::clone(&self.shared)));
+        tasks.spawn(propose(self.shared.clone()));
         tasks.spawn(snapshot::send_all(Arc::clone(self)));
-        tasks.spawn(report::report(Arc::clone(&self.shared)));
+        tasks.spawn(report::report(self.shared.clone()));
     }
 
     /// Waits until the process has to exit.
     pub(crate) async fn wait_for_exit(&self) -> Exit {
         loop {
             self.shared.exit.notified().await;
-            if let Some(Some(exit)) = self.shared.cluster(|engine, _| engine.exit()) {
+            if let Some(exit) = self.shared.engine(|engine, _| engine.exit()) {
                 return exit;
             }
         }
@@ -110,8 +110,8 @@ impl Peers {
         slot: u8,
         incarnation: Incarnation,
         message: PeerMessage,
-    ) -> Option<Result<(), PeerViolation>> {
-        self.shared.cluster(|engine, now| engine.peer_message(slot, incarnation, message, now))
+    ) -> Result<(), PeerViolation> {
+        self.shared.engine(|engine, now| engine.peer_message(slot, incarnation, message, now))
     }
 }
 
@@ -121,7 +121,7 @@ async fn publish_settings(peers: Arc<Peers>, mut own: OwnSettings) {
     loop {
         let numbers = own.numbers(&peers.credentials.tokens());
         let client_facing = client_facing_flags();
-        peers.shared.cluster(|engine, _| engine.set_compared_settings(numbers, client_facing));
+        peers.shared.engine(|engine, _| engine.set_compared_settings(numbers, client_facing));
         tokio::time::sleep(REPORT_PAUSE).await;
     }
 }

@@ -2,12 +2,11 @@
 //! such as a peer that has been missing for a while.
 
 use super::REPORT_PAUSE;
-use crate::driver::Shared;
 use crate::driver::change_log::ChangeLog;
 use crate::driver::cut_off::CutOffLog;
+use crate::driver::node::SharedNode;
 use crate::log_targets;
 use std::fmt::Write as _;
-use std::sync::Arc;
 use ticketing_engine::cluster::health::status::NodeStatus;
 use ticketing_engine::cluster::membership::slots::Slots;
 use ticketing_engine::cluster::membership::waiting::WaitReason;
@@ -17,7 +16,7 @@ use ticketing_raft_log::{MembershipChange, NodeId, Role};
 use tracing::{Level, error, info, warn};
 
 /// Logs the node's events as they happen, and polls its status in between.
-pub(super) async fn report(shared: Arc<Shared>) {
+pub(super) async fn report(shared: SharedNode) {
     let mut reporter = Reporter {
         shared: &shared,
         state: StateLog::default(),
@@ -35,7 +34,7 @@ pub(super) async fn report(shared: Arc<Shared>) {
 
 /// Each subject has its own rate limit, so that a flapping disk can't hide a change of leader.
 struct Reporter<'a> {
-    shared: &'a Shared,
+    shared: &'a SharedNode,
     state: StateLog,
     members: MembersLog,
     disk: DiskLog,
@@ -47,11 +46,10 @@ struct Reporter<'a> {
 impl Reporter<'_> {
     fn update(&mut self) {
         // Take both in one call, so that the status is the one that these events have led to.
-        let taken = self.shared.cluster(|engine, now| {
+        let (events, status, now) = self.shared.engine(|engine, now| {
             let events: Vec<_> = std::iter::from_fn(|| engine.take_event()).collect();
             (events, engine.status(now), now)
         });
-        let Some((events, status, now)) = taken else { return };
 
         for event in events {
             self.log_event(event, &status, now);

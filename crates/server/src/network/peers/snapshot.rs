@@ -28,8 +28,8 @@ pub(super) async fn send_all(peers: Arc<Peers>) {
     let mut sending = JoinSet::new();
     loop {
         peers.shared.snapshots_ready.notified().await;
-        let snapshots = peers.shared.cluster(|engine, _| engine.take_snapshots());
-        for (group, message) in snapshots.unwrap_or_default() {
+        let snapshots = peers.shared.engine(|engine, _| engine.take_snapshots());
+        for (group, message) in snapshots {
             sending.spawn(send(Arc::clone(&peers), group, message));
         }
         while sending.try_join_next().is_some() {}
@@ -53,7 +53,7 @@ async fn send(peers: Arc<Peers>, group: GroupId, message: Message) {
             SnapshotOutcome::Failed
         }
     };
-    peers.shared.cluster(|engine, now| engine.snapshot_sent(to, outcome, now));
+    peers.shared.engine(|engine, now| engine.snapshot_sent(to, outcome, now));
 }
 
 async fn try_send(peers: &Peers, group: GroupId, mut message: Message) -> io::Result<usize> {
@@ -98,7 +98,7 @@ pub(super) async fn receive(
 
     // The snapshot may be for an earlier process of this slot. Accepting it would tell the leader
     // that that process is alive.
-    let own = peers.shared.cluster(|engine, _| engine.member()).flatten();
+    let own = peers.shared.engine(|engine, _| engine.member());
     if own != Some(assembly.addressee()) {
         return Err(io::Error::other("the snapshot is for another process in this slot"));
     }
@@ -111,15 +111,12 @@ pub(super) async fn receive(
 
     let message = assembly.finish();
     match peers.handle(slot, incarnation, message) {
-        Some(Ok(())) => {
+        Ok(()) => {
             stream.write_u8(TAKEN).await?;
             stream.flush().await?;
             Ok(size)
         }
-        Some(Err(violation)) => {
-            Err(io::Error::new(io::ErrorKind::InvalidData, violation.0.to_string()))
-        }
-        None => Err(io::Error::other("not in a cluster")),
+        Err(violation) => Err(io::Error::new(io::ErrorKind::InvalidData, violation.0.to_string())),
     }
 }
 
@@ -141,8 +138,7 @@ mod tests {
     use crate::clock::Clock;
     use crate::config::{ClusterConfig, parse_slots};
     use crate::credentials::{Current, PeerCredentials};
-    use crate::driver::Shared;
-    use crate::driver::engines::Engines;
+    use crate::driver::node::SharedNode;
     use ticketing_auth::{ClusterId, PeerTokens};
     use ticketing_engine::cluster::membership::slot_history::BootstrapSettings;
     use ticketing_engine::cluster::node::{Node, NodeSettings};
@@ -177,7 +173,7 @@ mod tests {
             seed: 1,
         };
         let engine = Engine::over(Node::new(settings, now), 10, 10);
-        let shared = Arc::new(Shared::new(Engines::Cluster(Box::new(engine)), clock));
+        let shared = SharedNode::new(engine, clock);
         let slots = ["a:1", "b:1", "c:1"].map(str::to_owned);
         let config = ClusterConfig {
             id: ClusterId::new([7; 16], 1_700_000_000, 60),
@@ -193,10 +189,9 @@ mod tests {
     /// Delivers the leader's admission with this node id.
     fn admit(peers: &Peers, node: NodeId) {
         let admitted = PeerMessage::Admitted { group: GROUP, node, token_floor: 0 };
-        let taken = peers.shared.cluster(|engine, now| {
+        peers.shared.engine(|engine, now| {
             engine.peer_message(0, LEADER_INCARNATION, admitted, now).expect("from a leader");
         });
-        assert_eq!(taken, Some(()));
     }
 
     /// The result of receiving a snapshot for the second process of slot 1.
