@@ -1,7 +1,7 @@
 //! Logs the changes of a state that may flap, without flooding the log or losing the final state.
 
 use super::warning_limit::WarningLimit;
-use crate::limits::CHANGE_LOG_BURST_COUNT_MAX;
+use crate::limits::{CHANGE_LOG_BURST_COUNT_MAX, WARNING_PAUSE};
 use ticketing_lock_core::Instant;
 
 /// Logs the changes of one state. Over the rate limit, it holds back the newest line and counts
@@ -24,7 +24,7 @@ impl ChangeLog {
 
     /// Logs the line that is held back, if the limit allows it by now. Call this regularly.
     pub(crate) fn flush_if_due(&mut self, now: Instant) {
-        if self.newest.is_some() && self.limit.allows(now) {
+        if self.newest.is_some() && self.limit.allows(now, WARNING_PAUSE) {
             self.flush();
         }
     }
@@ -45,7 +45,6 @@ impl Drop for ChangeLog {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::limits::WARNING_PAUSE;
 
     #[test]
     fn a_flood_ends_with_its_last_line_and_the_number_skipped() {

@@ -1,5 +1,6 @@
 //! Warns operators about clients that can reach this node but not the leader.
 
+use super::warning_limit::WarningLimit;
 use crate::limits::REFUSAL_LOG_PAUSE;
 use crate::log_targets;
 use ticketing_auth::visible;
@@ -27,15 +28,16 @@ pub(crate) fn warning(cut_off: &CutOffClient, shows_names: bool) -> String {
 #[derive(Debug, Default)]
 pub(crate) struct CutOffLog {
     logged_count: u64,
-    quiet_until: Instant,
+    limit: WarningLimit,
 }
 
 impl CutOffLog {
     pub(crate) fn update(&mut self, status: &NodeStatus, now: Instant) {
-        let is_due = status.long_redirect_count > self.logged_count && now >= self.quiet_until;
-        if is_due && let Some(CutOffClient { client, leader_slot }) = &status.cut_off {
+        if status.long_redirect_count > self.logged_count
+            && let Some(CutOffClient { client, leader_slot }) = &status.cut_off
+            && self.limit.allows(now, REFUSAL_LOG_PAUSE)
+        {
             self.logged_count = status.long_redirect_count;
-            self.quiet_until = now.after(REFUSAL_LOG_PAUSE);
             warn!(
                 target: log_targets::CUT_OFF,
                 name = client.name.as_deref(),

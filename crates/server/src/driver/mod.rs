@@ -14,6 +14,7 @@ pub(crate) mod node;
 pub(crate) mod outcomes;
 pub(crate) mod overloads;
 pub(crate) mod propose;
+pub(crate) mod scan;
 pub(crate) mod silence;
 pub(crate) mod turns;
 pub(crate) mod warning_limit;

@@ -4,6 +4,8 @@
 //! this module scans the table in batches, and only while acquires are being refused.
 
 use super::Shared;
+use super::scan::{Pause, Scan};
+use super::warning_limit::WarningLimit;
 use crate::limits::{
     ADMIN_STEP_COUNT_PER_TURN, MOST_KEYS_CANDIDATE_COUNT_MAX, MOST_KEYS_PAUSE, REFUSAL_LOG_PAUSE,
     REFUSAL_LOOK_PAUSE,
@@ -78,7 +80,7 @@ impl MostKeys {
 pub(crate) async fn watch(shared: Arc<Shared>) {
     let mut refusal_count = 0;
     let mut valid_until = shared.now();
-    let mut next_log = shared.now();
+    let limit: WarningLimit = WarningLimit::default();
     loop {
         sleep(REFUSAL_LOOK_PAUSE).await;
         let busy = shared.counters().busy;
@@ -94,10 +96,9 @@ pub(crate) async fn watch(shared: Arc<Shared>) {
         let found = count(&shared).await.largest();
         valid_until = now.after(REFUSAL_LOG_PAUSE);
         if let Some((party, keys)) = &found
-            && now >= next_log
+            && limit.allows(now, REFUSAL_LOG_PAUSE)
         {
             party.log(*keys);
-            next_log = valid_until;
         }
         *shared.most_keys.lock() = found;
         sleep(MOST_KEYS_PAUSE).await;
@@ -108,23 +109,24 @@ pub(crate) async fn watch(shared: Arc<Shared>) {
 /// when memory is low, so some keys may be missed or counted twice.
 async fn count(shared: &Shared) -> Tally {
     let mut tally = Tally::default();
-    let mut place = Some(0);
-    while let Some(from) = place {
-        let piece = shared.read_locks(|table, holders, now| {
+    let mut scan = Scan::new(shared, Pause::Turn);
+    while scan.has_more().await {
+        let mut piece = Vec::new();
+        scan.read(|table, holders, from, now| {
             let mut counts = BTreeMap::<_, usize>::new();
-            place = table.visit_keys(&[], from, ADMIN_STEP_COUNT_PER_TURN, now, |state| {
+            let next = table.visit_keys(&[], from, ADMIN_STEP_COUNT_PER_TURN, now, |state| {
                 if let Some(holder) = state.holder {
                     *counts.entry((holder.owner.session, holder.is_long_hold)).or_default() += 1;
                 }
             });
             let named = |((session, is_long), count)| (holders.of_grant(session, is_long), count);
-            counts.into_iter().map(named).collect::<Vec<_>>()
+            piece.extend(counts.into_iter().map(named));
+            next
         });
 
         for (client, count) in piece {
             Party::of(client).into_iter().for_each(|party| tally.add(party, count));
         }
-        shared.turns.wait().await;
     }
     tally
 }

@@ -5,6 +5,7 @@
 use super::Shared;
 use super::engines::either;
 use super::most_connections::MostConnections;
+use super::warning_limit::WarningLimit;
 use crate::limits::{REFUSAL_LOG_PAUSE, REFUSAL_LOOK_PAUSE};
 use crate::log_targets;
 use std::fmt;
@@ -200,10 +201,10 @@ impl Tally {
     }
 }
 
-/// When an outcome was last logged, and its count at that time.
-#[derive(Clone, Copy, Debug, Default)]
+/// An outcome's rate limit, and its count when it was last logged.
+#[derive(Debug, Default)]
 struct Logged {
-    at: Option<Instant>,
+    limit: WarningLimit,
     count: u64,
 }
 
@@ -211,18 +212,14 @@ impl Logged {
     /// Returns the number of occurrences since the last log line, and marks them as logged. `None`
     /// if there are none, or if it is too early to log again.
     fn due(&mut self, count: u64, now: Instant) -> Option<u64> {
-        let is_early = self.at.is_some_and(|at| at.until(now) < REFUSAL_LOG_PAUSE);
-        if is_early || count == self.count {
-            return None;
-        }
-        let before = std::mem::replace(self, Self { at: Some(now), count });
-        Some(count - before.count)
+        let is_due = count != self.count && self.limit.allows(now, REFUSAL_LOG_PAUSE);
+        is_due.then(|| count - std::mem::replace(&mut self.count, count))
     }
 }
 
 /// Logs refusals for ever.
 pub(crate) async fn log_refusals(shared: Arc<Shared>) {
-    let mut logged = [Logged::default(); Outcome::ALL.len()];
+    let mut logged = Outcome::ALL.map(|_| Logged::default());
     loop {
         tokio::time::sleep(REFUSAL_LOOK_PAUSE).await;
         shared.update_outcomes();

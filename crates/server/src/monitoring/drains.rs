@@ -1,6 +1,7 @@
 //! Logs a periodic warning while a drain lasts. Every node does so, whichever one received the
 //! `drain` command.
 
+use crate::driver::warning_limit::WarningLimit;
 use crate::limits::DRAIN_LOG_PAUSE;
 use crate::log_targets;
 use ticketing_lock_core::Instant;
@@ -8,8 +9,8 @@ use tracing::{info, warn};
 
 #[derive(Debug, Default)]
 pub(crate) struct DrainLog {
-    /// When the drain was first and last logged. `None` without a drain.
-    logged: Option<(Instant, Instant)>,
+    /// When the drain was first logged, and the limit on its reminders. `None` without a drain.
+    logged: Option<(Instant, WarningLimit)>,
 }
 
 impl DrainLog {
@@ -18,9 +19,11 @@ impl DrainLog {
             if self.logged.take().is_some() {
                 info!(target: log_targets::DRAINS, "the drain has ended");
             }
-        } else if self.logged.is_none_or(|(_, last)| last.until(now) >= DRAIN_LOG_PAUSE) {
-            let first = self.logged.map_or(now, |(first, _)| first);
-            self.logged = Some((first, now));
+            return;
+        }
+
+        let (first, limit) = self.logged.get_or_insert_with(|| (now, WarningLimit::default()));
+        if limit.allows(now, DRAIN_LOG_PAUSE) {
             warn!(
                 target: log_targets::DRAINS,
                 seconds = first.until(now).as_secs(),

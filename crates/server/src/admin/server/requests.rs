@@ -14,15 +14,14 @@ use super::operator::Operator;
 use crate::admin::lock_lines::{HolderLine, KeyLine, WaiterLine};
 use crate::credentials::CredentialStatus;
 use crate::driver::Shared;
-use crate::limits::{
-    ADMIN_POLL_PAUSE, ADMIN_RELEASE_TIME_MAX, ADMIN_STEP_COUNT_PER_TURN, ADMIN_TURN_PAUSE,
-};
+use crate::driver::scan::{Pause, Scan};
+use crate::limits::{ADMIN_POLL_PAUSE, ADMIN_RELEASE_TIME_MAX, ADMIN_STEP_COUNT_PER_TURN};
 use crate::monitoring::status::Status;
 use std::io;
 use std::time::Duration;
 use ticketing_engine::cluster::log::old_leases::is_client_key;
 use ticketing_engine::requests::sessions::holders::Holders;
-use ticketing_lock_core::{Holder, KeyState, QueuePlace, Waiter};
+use ticketing_lock_core::{Holder, KeyState, Waiter};
 use ticketing_raft_log::Role;
 use ticketing_wire_codec::Token;
 use tokio::time::{sleep, timeout};
@@ -116,10 +115,10 @@ fn knows_locks(shared: &Shared) -> bool {
 
 async fn send_keys(operator: &mut Operator<'_>, shared: &Shared, prefix: &str) -> io::Result<()> {
     let _table_layout = shared.table_layout.read().await;
-    let mut place = Some(0);
-    while let Some(from) = place {
+    let mut scan = Scan::new(shared, Pause::Sleep);
+    while scan.has_more().await {
         let mut lines = Vec::new();
-        place = shared.read_locks(|table, clients, now| {
+        scan.read(|table, clients, from, now| {
             let visit = |state: KeyState<'_>| {
                 if is_client_key(&state) {
                     lines.push(key_line(&state, clients));
@@ -128,7 +127,6 @@ async fn send_keys(operator: &mut Operator<'_>, shared: &Shared, prefix: &str) -
             table.visit_keys(prefix.as_bytes(), from, ADMIN_STEP_COUNT_PER_TURN, now, visit)
         });
         operator.send(&lines).await?;
-        sleep(ADMIN_TURN_PAUSE).await;
     }
     Ok(())
 }
@@ -143,15 +141,14 @@ async fn send_queue(operator: &mut Operator<'_>, shared: &Shared, key: &str) -> 
     operator.send(&[first]).await?;
 
     let _table_layout = shared.table_layout.read().await;
-    let mut place = Some(QueuePlace::default());
-    while let Some(from) = place {
+    let mut scan = Scan::new(shared, Pause::Sleep);
+    while scan.has_more().await {
         let mut lines = Vec::new();
-        place = shared.read_locks(|table, clients, now| {
+        scan.read(|table, clients, from, now| {
             let visit = |waiter: Waiter| lines.push(waiter_line(&waiter, clients));
             table.visit_waiters(key.as_bytes(), from, ADMIN_STEP_COUNT_PER_TURN, now, visit)
         });
         operator.send(&lines).await?;
-        sleep(ADMIN_TURN_PAUSE).await;
     }
     Ok(())
 }

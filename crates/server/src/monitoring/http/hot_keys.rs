@@ -3,9 +3,10 @@
 
 use super::observer::OnRequest;
 use crate::driver::Shared;
+use crate::driver::scan::{Pause, Scan};
 use crate::limits::{
-    ADMIN_STEP_COUNT_PER_TURN, ADMIN_TURN_PAUSE, PAGE_KEY_COUNT_MAX, PAGE_KEYS_AGE_MAX,
-    PAGE_SEARCH_PAUSE, PAGE_STANDBY_LOOK_COUNT_MAX, PAGE_WAITING_COUNT_MAX,
+    ADMIN_STEP_COUNT_PER_TURN, PAGE_KEY_COUNT_MAX, PAGE_KEYS_AGE_MAX, PAGE_SEARCH_PAUSE,
+    PAGE_STANDBY_LOOK_COUNT_MAX, PAGE_WAITING_COUNT_MAX,
 };
 use crate::monitoring::client_fields::ClientFields;
 use serde::Serialize;
@@ -80,9 +81,9 @@ impl Search {
 impl HotKeys {
     async fn find(shared: &Shared) -> Self {
         let mut found = Self::default();
-        let mut place = Some(0);
-        while let Some(from) = place {
-            place = shared.read_locks(|table, clients, now| {
+        let mut scan = Scan::new(shared, Pause::Sleep);
+        while scan.has_more().await {
+            scan.read(|table, clients, from, now| {
                 let visit = |state: KeyState<'_>| {
                     let describe = || HotKey::new(&state, table, clients, now);
                     found.add_queue(
@@ -93,7 +94,6 @@ impl HotKeys {
                 };
                 table.visit_lines(from, ADMIN_STEP_COUNT_PER_TURN, now, visit)
             });
-            sleep(ADMIN_TURN_PAUSE).await;
         }
 
         found.oldest_holders = shared.read_locks(|table, clients, now| {

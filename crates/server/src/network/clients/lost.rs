@@ -11,6 +11,7 @@
 
 use crate::driver::Shared;
 use crate::driver::outcomes::Outcome;
+use crate::driver::scan::{Pause, Scan};
 use crate::driver::silence::Heard;
 use crate::limits::ADMIN_STEP_COUNT_PER_TURN;
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
@@ -163,9 +164,9 @@ impl LostConnections {
 /// the table shrinks during the scan, some holds may be missed until the next search.
 async fn long_holds(shared: &Shared) -> Vec<Hold> {
     let mut by_token = BTreeMap::new();
-    let mut place = Some(0);
-    while let Some(from) = place {
-        place = shared.read_locks(|table, clients, now| {
+    let mut scan = Scan::new(shared, Pause::Turn);
+    while scan.has_more().await {
+        scan.read(|table, clients, from, now| {
             if by_token.len() >= table.long_hold_count() {
                 return None;
             }
@@ -189,7 +190,6 @@ async fn long_holds(shared: &Shared) -> Vec<Hold> {
                 by_token.insert(holder.token, hold);
             })
         });
-        shared.turns.wait().await;
     }
     by_token.into_values().collect()
 }

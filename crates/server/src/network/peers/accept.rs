@@ -8,6 +8,7 @@ use super::limits::{
     UNAUTHENTICATED_PEER_COUNT_MAX,
 };
 use super::{PeerStream, Peers, snapshot};
+use crate::limits::WARNING_PAUSE;
 use crate::log_targets;
 use crate::network::transport::socket::Socket;
 use crate::network::transport::unauthenticated::{Displaced, Place, UnauthenticatedConnections};
@@ -141,7 +142,7 @@ async fn serve(peers: &Peers, mut stream: Box<dyn PeerStream>, hello: DialerHell
     if hello.purpose == Purpose::Snapshot {
         match snapshot::receive(peers, slot, incarnation, &mut *stream).await {
             Ok(size) => info!(target: log_targets::PEER_ACCEPT, slot, size, "snapshot received"),
-            Err(error) if peers.violation_warning.allows(peers.shared.now()) => {
+            Err(error) if peers.violation_warning.allows(peers.shared.now(), WARNING_PAUSE) => {
                 warn!(target: log_targets::PEER_ACCEPT, slot, %error, "cannot receive snapshot");
             }
             Err(error) => debug!(
@@ -159,7 +160,7 @@ async fn serve(peers: &Peers, mut stream: Box<dyn PeerStream>, hello: DialerHell
 
     let error = read(peers, slot, incarnation, stream).await;
     let is_broken = error.kind() == io::ErrorKind::InvalidData;
-    if is_broken && peers.violation_warning.allows(peers.shared.now()) {
+    if is_broken && peers.violation_warning.allows(peers.shared.now(), WARNING_PAUSE) {
         warn!(
             target: log_targets::PEER_ACCEPT,
             slot,
