@@ -22,6 +22,7 @@ compare() {
 for library in "${libraries[@]}"; do
   python3 -B tests/compatibility/rust_api.py "$API_JSON" "ticketing_${library//-/_}" >"$API_JSON/entries"
   sed -n '/^\[features\]/,/^\[/s/^\([a-z0-9_-]*\) = .*/feature \1/p' "crates/$library/Cargo.toml" >>"$API_JSON/entries"
+  [ "$library" != server ] || tests/compatibility/frozen-limits.sh tests/compatibility/server-public-api.txt <"$API_JSON/entries"
   compare "$library" "$@"
 done
 python3 -B tests/compatibility/programs_api.py "$PROGRAMS" >"$API_JSON/entries"

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Tests compare-api.sh and released-api.sh with a small listing, in a repository of its own.
+# Tests compare-api.sh, released-api.sh and frozen-limits.sh with a small listing, in a repository of its own.
 set -euo pipefail
 root=$(realpath "$(dirname "$0")/../..")
 work=$(mktemp --directory)
@@ -8,6 +8,7 @@ cd "$work"
 
 compare() { "$root/clients/scripts/compare-api.sh" public-api.txt COMMAND "$@" <entries; }
 released() { "$root/tests/compatibility/released-api.sh" "$release"; }
+frozen() { "$root/tests/compatibility/frozen-limits.sh" public-api.txt <entries; }
 # refuses WORDS COMMAND...
 refuses() {
   if "${@:2}" >output 2>&1 || ! grep --quiet --fixed-strings "$1" output; then
@@ -47,6 +48,12 @@ echo 'widened: take(int)' >>public-api.txt
 # A release that has a widened entry passes its own check.
 release=$(git add public-api.txt && git write-tree)
 released >/dev/null
+
+echo 'ticketing_server::limits::OLD: const u8' | tee public-api.txt >entries
+echo 'ticketing_server::config::NEW: const u8' >>entries
+frozen
+echo 'ticketing_server::limits::NEW: const u8' >>entries
+refuses 'limits::NEW' frozen
 
 rm public-api.txt
 refuses public-api.txt released
