@@ -1,4 +1,4 @@
-//! The sessions, one per client connection. An idle session's [`SessionState`] holds no buffers.
+//! The sessions, one per client connection. An idle session's `SessionState` holds no buffers.
 
 pub mod clients;
 pub(super) mod deadlines;
