@@ -1,4 +1,6 @@
 //! Determines which commit is being built, for the version string.
+//!
+//! The commit comes from git, or from `SOURCE_COMMIT` if the sources have no repository.
 
 use std::env;
 use std::path::Path;

@@ -1,4 +1,6 @@
 //! `cargo xtask test`: calls `cargo test`. The tests need only Rust.
+//!
+//! `--tools` skips `benches/table`, because its dependencies are slow to build.
 
 use crate::TaskResult;
 use crate::process::run_cargo;

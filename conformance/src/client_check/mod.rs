@@ -2,6 +2,9 @@
 //!
 //! Each case gets its own driver process. A script creates a situation on the stage, and the judge
 //! then searches the recorded history for a broken rule.
+//!
+//! The check has its own mock server, which assumes nothing about a client's design. Any delay in a
+//! history counts in the client's favour.
 
 mod cases;
 mod history;

@@ -4,6 +4,16 @@
 //! shell may stop or kill it at any time. Its child, the *keeper*, holds the lock and runs the
 //! command. The keeper leaves the caller's session, so it can keep watching the lease when the
 //! caller's job is stopped. Its only descendants are the command's processes.
+//!
+//! The keeper is a subreaper, so it can find every process of the command in `/proc`.
+//! `supervise.rs` decides when to signal them. A search of `/proc` can miss a process whose parent
+//! is just ending, so the keeper counts each of its children as running until it has reaped that
+//! child.
+//!
+//! If the keeper itself is killed, the kernel kills the command and its process group, through
+//! pipes that signal them when they close (`sys.rs`). The pipes also close at a normal exit, so the
+//! keeper must not exit while that group still has work to do. We don't use cgroups, because cron
+//! jobs often lack the rights.
 
 use crate::descendants::Process;
 use crate::exit;

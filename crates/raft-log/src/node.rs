@@ -1,4 +1,9 @@
 //! One node of the replicated log: its inputs, state and outputs.
+//!
+//! `RaftLog` connects raft-rs with five parts, each of which keeps its state private. `Durability`
+//! knows what the disk has, `Elections` when to campaign, `PeerActivity` which peers are active,
+//! `SnapshotTransfers` which peers catch up through a snapshot, and `OpenProposals` which entries
+//! this node has proposed.
 
 mod compaction;
 mod disk;

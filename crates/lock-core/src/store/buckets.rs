@@ -3,6 +3,8 @@
 //! The table uses linear hashing: it grows by splitting one bucket at a time, and shrinks by
 //! merging them back. This spreads the work of rehashing over many requests. A bucket costs
 //! 4 bytes.
+//!
+//! We don't use a library's hash table, because a request would sometimes wait for a whole rehash.
 
 use alloc::vec;
 use alloc::vec::Vec;

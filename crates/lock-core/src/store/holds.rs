@@ -3,6 +3,8 @@
 //!
 //! These don't fit into a node, so they are stored in an array parallel to the node pool. The array
 //! isn't allocated until a grant is renewed, or a long hold is restored from a snapshot.
+//!
+//! From then on, it costs 8 bytes for each node.
 
 use alloc::vec::Vec;
 

@@ -4,6 +4,8 @@
 //! keyed hash of the waiter's arrival number, so the expected depth is logarithmic whatever order
 //! clients add waiters in. The tree is stored in spare fields of proxy and link nodes. There is no
 //! root pointer: the root is found by walking up from any node.
+//!
+//! A tree from a library would need extra memory for each waiter.
 
 use super::node::{NIL, Nodes, Side};
 

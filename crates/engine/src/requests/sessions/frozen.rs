@@ -6,6 +6,8 @@
 //! If the silence has also lasted [`FROZEN_SILENCE_MIN`], the waiter is normally *skipped* when its
 //! turn comes: it is answered `NotActive`, and its grant is revoked. This is decided before the
 //! reply is queued, so no client ever sees the token.
+//!
+//! Skipping needs no replicated state, so it works in a cluster with nodes of any version.
 
 use crate::limits::{
     FROZEN_SILENCE_MIN, SERVER_STALL_TIME_MIN, SKIP_LOG_COUNT_MAX, SKIP_LOG_PERIOD,
