@@ -3,8 +3,6 @@
 //! This folder also has what keeps the engine going (turns, the proposing task and the disk
 //! threads), and what the connections record for the status and the log.
 
-pub(crate) mod change_log;
-pub(crate) mod cut_off;
 pub(crate) mod disk;
 pub(crate) mod engines;
 pub(crate) mod link_faults;

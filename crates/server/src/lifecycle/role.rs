@@ -20,6 +20,7 @@ use crate::limits::{
     HAND_OVER_PAUSE, HAND_OVER_TIME_MAX, REDIRECT_TIME, SHUTDOWN_TIME_MAX, STOP_PATIENCE,
 };
 use crate::log_targets;
+use crate::monitoring::node_log;
 use crate::network::peers::Peers;
 use crate::network::transport::linger::Lingering;
 use crate::network::transport::reserved::ReservedPorts;
@@ -155,6 +156,7 @@ impl Role {
             Self::Node(node) => {
                 let ClusterNode { shared, listener, peers, compared, disk, .. } = *node;
                 peers.start(listener, compared, workers);
+                workers.spawn(node_log::report(shared.clone()));
                 let (end, begun) = serve_in_cluster(&shared, &peers, stop).await;
                 (end, begun, SHUTDOWN_TIME_MAX, disk.map(AnyDisk::Node))
             }

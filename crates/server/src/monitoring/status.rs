@@ -1,13 +1,14 @@
 //! The state of the server at one moment. `ticketing-server status`, the probes, the metrics and
 //! the live page all show this, so they cannot disagree.
 
+use super::cut_off;
 use super::io_threads::IoThreads;
 use crate::clock::unix_milliseconds;
 use crate::credentials::comparison::Differences;
 use crate::credentials::{CredentialFacts, CredentialStatus, Usage};
 use crate::driver::outcomes::Outcome;
 use crate::driver::overloads::Overload;
-use crate::driver::{NO_SPACE, Shared, cut_off};
+use crate::driver::{NO_SPACE, Shared};
 use crate::os::{log, memory};
 use std::fmt;
 use std::sync::atomic::Ordering;

@@ -9,7 +9,6 @@ mod frame;
 mod handshake;
 mod limits;
 mod links;
-mod report;
 mod route;
 mod snapshot;
 mod tls;
@@ -37,7 +36,7 @@ use tokio::task::JoinSet;
 trait PeerStream: AsyncRead + AsyncWrite + Send + Unpin {}
 impl<T: AsyncRead + AsyncWrite + Send + Unpin> PeerStream for T {}
 
-/// How often the node polls for changes that have no event, and refreshes its reported settings.
+/// How often the node refreshes its reported settings.
 const REPORT_PAUSE: Duration = Duration::from_millis(500);
 
 /// The state shared by all tasks that communicate with other nodes.
@@ -92,7 +91,6 @@ impl Peers {
         }
         tasks.spawn(propose(self.shared.clone()));
         tasks.spawn(snapshot::send_all(Arc::clone(self)));
-        tasks.spawn(report::report(self.shared.clone()));
     }
 
     /// Waits until the process has to exit.

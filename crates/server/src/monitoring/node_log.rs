@@ -1,12 +1,12 @@
 //! Logs what happens to a cluster node: its events, and the conditions that only time makes true,
 //! such as a peer that has been missing for a while.
 
-use super::REPORT_PAUSE;
-use crate::driver::change_log::ChangeLog;
-use crate::driver::cut_off::CutOffLog;
+use super::change_log::ChangeLog;
+use super::cut_off::CutOffLog;
 use crate::driver::node::SharedNode;
 use crate::log_targets;
 use std::fmt::Write as _;
+use std::time::Duration;
 use ticketing_engine::cluster::health::status::NodeStatus;
 use ticketing_engine::cluster::membership::slots::Slots;
 use ticketing_engine::cluster::membership::waiting::WaitReason;
@@ -15,8 +15,11 @@ use ticketing_lock_core::Instant;
 use ticketing_raft_log::{MembershipChange, NodeId, Role};
 use tracing::{Level, error, info, warn};
 
+/// How often the node's status is polled for changes that have no event.
+const POLL_PAUSE: Duration = Duration::from_millis(500);
+
 /// Logs the node's events as they happen, and polls its status in between.
-pub(super) async fn report(shared: SharedNode) {
+pub(crate) async fn report(shared: SharedNode) {
     let mut reporter = Reporter {
         shared: &shared,
         state: StateLog::default(),
@@ -28,7 +31,7 @@ pub(super) async fn report(shared: SharedNode) {
     };
     loop {
         reporter.update();
-        let _ = tokio::time::timeout(REPORT_PAUSE, shared.events.notified()).await;
+        let _ = tokio::time::timeout(POLL_PAUSE, shared.events.notified()).await;
     }
 }
 

@@ -1,6 +1,6 @@
 //! Logs the changes of a state that may flap, without flooding the log or losing the final state.
 
-use super::warning_limit::WarningLimit;
+use crate::driver::warning_limit::WarningLimit;
 use crate::limits::{CHANGE_LOG_BURST_COUNT_MAX, WARNING_PAUSE};
 use ticketing_lock_core::Instant;
 

@@ -1,6 +1,6 @@
 //! Warns operators about clients that can reach this node but not the leader.
 
-use super::warning_limit::WarningLimit;
+use crate::driver::warning_limit::WarningLimit;
 use crate::limits::REFUSAL_LOG_PAUSE;
 use crate::log_targets;
 use ticketing_auth::visible;
