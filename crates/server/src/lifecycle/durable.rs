@@ -28,7 +28,7 @@ use ticketing_engine::peer::ids::Incarnation;
 use ticketing_engine::requests::{Engine, EngineSettings, Persisted};
 use ticketing_lock_core::{Instant, LockTable};
 use tokio::time;
-use tracing::{error, info, warn};
+use tracing::{Level, error, info, warn};
 
 /// The thread that writes the log.
 pub(crate) struct DurableDisk {
@@ -181,7 +181,7 @@ async fn watch_disk(shared: &SharedNode, displacement: Displacement) {
         let now = shared.now();
         while let Some(event) = shared.engine(|engine, _| engine.take_event()) {
             match event {
-                NodeEvent::DiskFailing(reason) => log.add(now, move |skipped| {
+                NodeEvent::DiskFailing(reason) => log.add(Level::ERROR, now, move |skipped| {
                     error!(
                         target: log_targets::DURABLE,
                         reason,
@@ -191,7 +191,7 @@ async fn watch_disk(shared: &SharedNode, displacement: Displacement) {
                     );
                 }),
                 NodeEvent::DiskRecovered => {
-                    log.add(now, |skipped| {
+                    log.add(Level::INFO, now, |skipped| {
                         info!(
                             target: log_targets::DURABLE,
                             skipped,

@@ -3,34 +3,43 @@
 use crate::driver::warning_limit::WarningLimit;
 use crate::limits::{CHANGE_LOG_BURST_COUNT_MAX, WARNING_PAUSE};
 use ticketing_lock_core::Instant;
+use tracing::Level;
 
-/// Logs the changes of one state. Over the rate limit, it holds back the newest line and counts
-/// the lines that this replaces. Dropping it logs the line that is held back.
+type Line = Box<dyn FnOnce(Option<u64>) + Send>;
+
+/// Logs the changes of one state. Over the rate limit, it holds back the newest line of each level
+/// and counts the others, so a recovery can't hide the error before it. Dropping it logs the lines
+/// that are held back.
 #[derive(Default)]
 pub(crate) struct ChangeLog {
     limit: WarningLimit<CHANGE_LOG_BURST_COUNT_MAX>,
-    newest: Option<Box<dyn FnOnce(Option<u64>) + Send>>,
+    /// Oldest first.
+    held: Vec<(Level, Line)>,
     skipped_count: u64,
 }
 
 impl ChangeLog {
     /// Adds a log statement, which receives the number of lines skipped before it, if any.
-    pub(crate) fn add(&mut self, now: Instant, line: impl FnOnce(Option<u64>) + Send + 'static) {
-        if self.newest.replace(Box::new(line)).is_some() {
-            self.skipped_count += 1;
-        }
+    pub(crate) fn add(
+        &mut self,
+        level: Level,
+        now: Instant,
+        line: impl FnOnce(Option<u64>) + Send + 'static,
+    ) {
+        self.skipped_count += self.held.extract_if(.., |(held, _)| *held == level).count() as u64;
+        self.held.push((level, Box::new(line)));
         self.flush_if_due(now);
     }
 
-    /// Logs the line that is held back, if the limit allows it by now. Call this regularly.
+    /// Logs the lines that are held back, if the limit allows it by now. Call this regularly.
     pub(crate) fn flush_if_due(&mut self, now: Instant) {
-        if self.newest.is_some() && self.limit.allows(now, WARNING_PAUSE) {
+        if !self.held.is_empty() && self.limit.allows(now, WARNING_PAUSE) {
             self.flush();
         }
     }
 
     fn flush(&mut self) {
-        if let Some(line) = self.newest.take() {
+        for (_, line) in self.held.drain(..) {
             line(Some(std::mem::take(&mut self.skipped_count)).filter(|count| *count > 0));
         }
     }
@@ -47,6 +56,21 @@ mod tests {
     use super::*;
 
     #[test]
+    fn a_flood_hides_no_level() {
+        let (sender, lines) = std::sync::mpsc::channel();
+        let mut log = ChangeLog::default();
+        let burst = [Level::INFO; CHANGE_LOG_BURST_COUNT_MAX as usize];
+        for level in burst.into_iter().chain([Level::INFO, Level::ERROR, Level::WARN, Level::INFO])
+        {
+            let sender = sender.clone();
+            log.add(level, Instant::from_nanos(0), move |_| sender.send(level).expect("open"));
+        }
+
+        drop(log);
+        assert!(lines.try_iter().skip(burst.len()).eq([Level::ERROR, Level::WARN, Level::INFO]));
+    }
+
+    #[test]
     fn a_flood_ends_with_its_last_line_and_the_number_skipped() {
         let (sender, lines) = std::sync::mpsc::channel();
         let line = |number: u32| {
@@ -57,13 +81,13 @@ mod tests {
         let start = Instant::from_nanos(0);
         let mut log = ChangeLog::default();
 
-        (0..=burst + 500).for_each(|number| log.add(start, line(number)));
+        (0..=burst + 500).for_each(|number| log.add(Level::INFO, start, line(number)));
         log.flush_if_due(start.after(WARNING_PAUSE / 2));
         assert!(lines.try_iter().eq((0..burst).map(|number| (number, None))));
 
         let later = start.after(WARNING_PAUSE);
         log.flush_if_due(later);
-        (1..=2).for_each(|number| log.add(later, line(number)));
+        (1..=2).for_each(|number| log.add(Level::INFO, later, line(number)));
         assert!(lines.try_iter().eq([(burst + 500, Some(500))]));
 
         drop(log);

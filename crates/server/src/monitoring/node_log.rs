@@ -13,6 +13,7 @@ use ticketing_engine::cluster::membership::waiting::WaitReason;
 use ticketing_engine::cluster::node::{NodeEvent, Origin};
 use ticketing_lock_core::Instant;
 use ticketing_raft_log::{MembershipChange, NodeId, Role};
+use tokio::time::{self, MissedTickBehavior};
 use tracing::{Level, error, info, warn};
 
 /// How often the node's status is polled for changes that have no event.
@@ -29,9 +30,20 @@ pub(crate) async fn report(shared: SharedNode) {
         cut_off: CutOffLog::default(),
         has_old_leases: false,
     };
+
+    // Polls keep their own rhythm. In the middle of an election, the status can show a problem
+    // that is about to end, so a poll after each event would log an error at every recovery.
+    let mut polls = time::interval(POLL_PAUSE);
+    polls.set_missed_tick_behavior(MissedTickBehavior::Delay);
     loop {
-        reporter.update();
-        let _ = tokio::time::timeout(POLL_PAUSE, shared.events.notified()).await;
+        let is_poll = tokio::select! {
+            _ = polls.tick() => true,
+            () = shared.events.notified() => false,
+        };
+        let (status, now) = reporter.log_events();
+        if is_poll {
+            reporter.log_status(&status, now);
+        }
     }
 }
 
@@ -47,8 +59,8 @@ struct Reporter<'a> {
 }
 
 impl Reporter<'_> {
-    fn update(&mut self) {
-        // Take both in one call, so that the status is the one that these events have led to.
+    /// Logs the new events, and returns the status that they have led to, with its time.
+    fn log_events(&mut self) -> (NodeStatus, Instant) {
         let (events, status, now) = self.shared.engine(|engine, now| {
             let events: Vec<_> = std::iter::from_fn(|| engine.take_event()).collect();
             (events, engine.status(now), now)
@@ -57,12 +69,13 @@ impl Reporter<'_> {
         for event in events {
             self.log_event(event, &status, now);
         }
-        self.log_status(&status, now);
+        self.members.known = describe_members(&status);
 
         self.state.lines.flush_if_due(now);
         self.members.lines.flush_if_due(now);
         self.disk.lines.flush_if_due(now);
         self.step_downs.flush_if_due(now);
+        (status, now)
     }
 
     fn log_event(&mut self, event: NodeEvent, status: &NodeStatus, now: Instant) {
@@ -82,21 +95,21 @@ impl Reporter<'_> {
                     _ => String::new(),
                 };
                 let state = describe_role(node, role, term, leader);
-                // The status's problems needn't apply to a state that has already passed.
-                let is_current = current_role(status).as_ref() == Some(&state);
-                self.state.update(&state, &how, is_current.then_some(status), now);
+                self.state.update(&state, &how, None, now);
             }
             NodeEvent::MembersChanged(change) => {
                 self.members.log(&describe_change(change), status, now);
             }
             NodeEvent::SnapshotInstalled { .. } => self.members.log_snapshot(status, now),
-            NodeEvent::SteppingDown(reason) => self.step_downs.add(now, move |skipped| {
-                warn!(
-                    target: log_targets::NODE_STATE,
-                    skipped,
-                    "this leader steps down, because {reason}"
-                );
-            }),
+            NodeEvent::SteppingDown(reason) => {
+                self.step_downs.add(Level::WARN, now, move |skipped| {
+                    warn!(
+                        target: log_targets::NODE_STATE,
+                        skipped,
+                        "this leader steps down, because {reason}"
+                    );
+                })
+            }
             NodeEvent::DiskFailing(reason) => self.disk.update(Some(reason), now),
             NodeEvent::DiskRecovered => self.disk.update(None, now),
             NodeEvent::Dropped(skipped) => {
@@ -118,7 +131,6 @@ impl Reporter<'_> {
         if let Some(state) = state {
             self.state.update(&state, "", Some(status), now);
         }
-        self.members.known = describe_members(status);
         self.disk.update(status.disk_fault.clone(), now);
         self.cut_off.update(status, now);
 
@@ -140,7 +152,7 @@ impl Reporter<'_> {
 impl Drop for Reporter<'_> {
     /// Logs the last events, which would be lost when a stopping server cancels the task.
     fn drop(&mut self) {
-        self.update();
+        self.log_events();
     }
 }
 
@@ -164,7 +176,7 @@ impl StateLog {
         self.last = current;
 
         let line = format!("{state}{how}{problems}");
-        self.lines.add(now, move |skipped| match level {
+        self.lines.add(level, now, move |skipped| match level {
             Level::ERROR => error!(target: log_targets::NODE_STATE, skipped, "{line}"),
             Level::WARN => warn!(target: log_targets::NODE_STATE, skipped, "{line}"),
             _ => info!(target: log_targets::NODE_STATE, skipped, "{line}"),
@@ -183,7 +195,7 @@ impl MembersLog {
     fn log(&mut self, change: &str, status: &NodeStatus, now: Instant) {
         let line = format!("the members have changed: {change}");
         let members = describe_members(status);
-        self.lines.add(now, move |skipped| {
+        self.lines.add(Level::INFO, now, move |skipped| {
             info!(
                 target: log_targets::NODE_STATE,
                 members,
@@ -213,7 +225,8 @@ impl DiskLog {
         }
         self.is_failing = fault.is_some();
 
-        self.lines.add(now, move |skipped| match fault {
+        let level = if self.is_failing { Level::ERROR } else { Level::INFO };
+        self.lines.add(level, now, move |skipped| match fault {
             Some(reason) => error!(
                 target: log_targets::NODE_STATE,
                 reason,

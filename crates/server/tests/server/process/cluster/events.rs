@@ -38,6 +38,21 @@ fn eight_quick_step_downs_leave_eight_leader_lines() {
 }
 
 #[test]
+fn problems_are_not_sampled_in_the_middle_of_a_change_of_leader() {
+    let mut cluster = Cluster::with_directories();
+    let old = cluster.leader().0;
+    let (missing, new) = ((old + 1) % NODE_COUNT, (old + 2) % NODE_COUNT);
+    cluster.nodes[missing] = None;
+    cluster.wait_for_log(new, &["missing slot"]);
+
+    let ended = run(&["step-down"], &cluster.settings(old));
+    assert!(ended.status.success(), "{}", ended.errors);
+    cluster.wait_for_log(new, &[&format!("leader slot {new}; missing slot {missing}")]);
+    let log = cluster.log(new);
+    assert!(log.contains(&format!("; handed over by slot {old}\n")), "{log}");
+}
+
+#[test]
 fn a_flapping_cluster_logs_its_final_state_and_how_much_it_has_skipped() {
     const STEP_DOWN_COUNT: usize = 50;
     let mut cluster = Cluster::with_directories();
