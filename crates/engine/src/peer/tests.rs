@@ -115,14 +115,7 @@ fn messages() -> Vec<(&'static str, PeerMessage)> {
     let vote = Body::VoteReply { kind: VoteKind::Real, granted: true, commit: 0, commit_term: 0 };
     vec![
         ("peer-003-admitted", admitted(0)),
-        (
-            "peer-004-commit",
-            PeerMessage::Commit {
-                round: 5,
-                incarnations: [1, 2, 3].map(Incarnation).into(),
-                epoch_start,
-            },
-        ),
+        ("peer-004-commit", commit(epoch_start)),
         ("peer-005-join", PeerMessage::Join),
         (
             "peer-006-prepare",
@@ -168,17 +161,14 @@ fn messages() -> Vec<(&'static str, PeerMessage)> {
         ("peer-022-heartbeat-unneeded", raft(Body::Heartbeat { commit: 300, unneeded: 299 })),
         ("peer-024-status-begins-again", begins_again(unknown)),
         ("peer-027-status-knows-leases", begins_again(known)),
-        (
-            "peer-025-commit-again",
-            PeerMessage::Commit {
-                round: 5,
-                incarnations: [1, 2, 3].map(Incarnation).into(),
-                epoch_start: again,
-            },
-        ),
+        ("peer-025-commit-again", commit(again)),
         ("peer-023-status-goes-on", resumed(0)),
         ("peer-031-status-omits-processes", resumed(300)),
     ]
+}
+
+fn commit(epoch_start: EpochStart) -> PeerMessage {
+    PeerMessage::Commit { round: 5, incarnations: [1, 2, 3].map(Incarnation).into(), epoch_start }
 }
 
 fn resumed(omitted_count: u64) -> PeerMessage {
