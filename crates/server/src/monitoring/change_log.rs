@@ -12,7 +12,9 @@ type Line = Box<dyn FnOnce(Option<u64>) + Send>;
 /// that are held back.
 #[derive(Default)]
 pub(crate) struct ChangeLog {
-    limit: WarningLimit<CHANGE_LOG_BURST_COUNT_MAX>,
+    /// For errors, warnings and other lines. With a shared limit, routine lines would delay the
+    /// first error of an outage, even if the log's filter hides them.
+    limits: [WarningLimit<CHANGE_LOG_BURST_COUNT_MAX>; 3],
     /// Oldest first.
     held: Vec<(Level, Line)>,
     skipped_count: u64,
@@ -31,9 +33,17 @@ impl ChangeLog {
         self.flush_if_due(now);
     }
 
-    /// Logs the lines that are held back, if the limit allows it by now. Call this regularly.
+    /// Logs the lines that are held back, as soon as the limit of one of them allows it. Call this
+    /// regularly.
     pub(crate) fn flush_if_due(&mut self, now: Instant) {
-        if !self.held.is_empty() && self.limit.allows(now, WARNING_PAUSE) {
+        let [errors, warnings, others] = &self.limits;
+        let limit = |level| match level {
+            Level::ERROR => errors,
+            Level::WARN => warnings,
+            _ => others,
+        };
+
+        if self.held.iter().any(|(level, _)| limit(*level).allows(now, WARNING_PAUSE)) {
             self.flush();
         }
     }
@@ -54,25 +64,41 @@ impl Drop for ChangeLog {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use std::sync::mpsc::{Receiver, channel};
 
-    #[test]
-    fn a_flood_hides_no_level() {
-        let (sender, lines) = std::sync::mpsc::channel();
+    const BURST_COUNT: usize = CHANGE_LOG_BURST_COUNT_MAX as usize;
+
+    /// Adds a line for each level at the same instant. The receiver gets those that are logged.
+    fn flood(levels: impl Iterator<Item = Level>) -> (ChangeLog, Receiver<Level>) {
+        let (sender, lines) = channel();
         let mut log = ChangeLog::default();
-        let burst = [Level::INFO; CHANGE_LOG_BURST_COUNT_MAX as usize];
-        for level in burst.into_iter().chain([Level::INFO, Level::ERROR, Level::WARN, Level::INFO])
-        {
+        for level in levels {
             let sender = sender.clone();
             log.add(level, Instant::from_nanos(0), move |_| sender.send(level).expect("open"));
         }
+        (log, lines)
+    }
+
+    #[test]
+    fn a_flood_hides_no_level() {
+        let levels = [Level::ERROR, Level::WARN, Level::INFO];
+        let (log, lines) = flood(levels.into_iter().cycle().take(3 * (BURST_COUNT + 2)));
+        assert_eq!(lines.try_iter().count(), 3 * BURST_COUNT);
 
         drop(log);
-        assert!(lines.try_iter().skip(burst.len()).eq([Level::ERROR, Level::WARN, Level::INFO]));
+        assert!(lines.try_iter().eq(levels));
+    }
+
+    #[test]
+    fn a_flood_of_routine_lines_delays_no_error() {
+        let routine = std::iter::repeat_n(Level::INFO, BURST_COUNT + 5);
+        let (_log, lines) = flood(routine.chain([Level::ERROR; 2]));
+        assert!(lines.try_iter().skip(BURST_COUNT).eq([Level::INFO, Level::ERROR, Level::ERROR]));
     }
 
     #[test]
     fn a_flood_ends_with_its_last_line_and_the_number_skipped() {
-        let (sender, lines) = std::sync::mpsc::channel();
+        let (sender, lines) = channel();
         let line = |number: u32| {
             let sender = sender.clone();
             move |skipped| sender.send((number, skipped)).expect("open")
