@@ -62,6 +62,7 @@ const PLACES: &[(&str, &[&str])] = &[
             "\nreplace {{go_module}} => ../\n",
         ],
     ),
+    ("clients/go/gocron/crowd_test.go", LAST_IMPORT),
     ("clients/go/gocron/elector.go", LAST_IMPORT),
     ("clients/go/gocron/faults_test.go", LAST_IMPORT),
     (
