@@ -33,6 +33,8 @@ hold() {
 }
 
 start_program() {
+  # The background job may open the file late, and the caller would then read the previous program's output.
+  : >said
   "$@" >said 2>&1 &
   program=$!
 }
