@@ -17,6 +17,9 @@ pub(crate) const PUBLISHED_PROFILE: &str = "release";
 const SERVER_SIZE_BYTES_MAX: usize = 15_000_000;
 /// The tags of the wheels name the same version.
 const OLDEST_MACOS: &str = "11.0";
+/// Since glibc 2.38, the headers add the prefix `__isoc23_` to these functions, which AWS-LC calls.
+/// The versions with the prefix only differ in accepting binary numbers.
+const RENAMED_BY_GLIBC: [&str; 2] = ["sscanf", "strtol"];
 /// Separates the words in `CARGO_ENCODED_RUSTFLAGS`.
 const FLAG_SEPARATOR: &str = "\x1f";
 
@@ -91,7 +94,7 @@ fn cargo(release: &Release, target: &Target, profile: &str) -> Result<Command> {
         }
     }
     match target.system {
-        System::Linux => use_gcc(&mut command, target),
+        System::Linux => use_gcc(&mut command, &mut flags, target),
         System::Macos => {
             if cfg!(target_os = "linux") {
                 command.args(["--config", "packaging/cross.toml"]);
@@ -106,13 +109,19 @@ fn cargo(release: &Release, target: &Target, profile: &str) -> Result<Command> {
 }
 
 /// Chooses the C compiler, which also links. `ring` and AWS-LC contain C code.
-fn use_gcc(command: &mut Command, target: &Target) {
+///
+/// Rust comes with musl but not with its headers, so that code is compiled with those of glibc.
+/// They must not make it call functions that musl does not have.
+fn use_gcc(command: &mut Command, flags: &mut Vec<String>, target: &Target) {
     let compiler = target.compiler().expect("Linux has one");
     let name = target.triple.replace('-', "_");
     command.env(format!("CARGO_TARGET_{}_LINKER", name.to_uppercase()), &compiler);
     command.env(format!("CC_{name}"), &compiler);
-    // The glibc headers would add calls to functions that musl does not have.
+
     command.env(format!("CFLAGS_{name}"), "-U_FORTIFY_SOURCE");
+    flags.extend(RENAMED_BY_GLIBC.map(|function| {
+        format!("-Clink-arg=-Wl,--undefined={function},--defsym=__isoc23_{function}={function}")
+    }));
 }
 
 fn cargo_home() -> Result<PathBuf> {
