@@ -86,6 +86,9 @@ pub(crate) fn check(
         if let Some((foreign, _)) = ForeignLocks::of_single(path) {
             findings.warnings.push(foreign.to_string());
         }
+        if settings.on_missing_state == OnMissingState::Wait && !StateDir::is_new(path) {
+            findings.notes.push(StateDir::describe_unused_wait(path));
+        }
     }
 
     let lacks_record = state_dir.is_none_or(|path| is_usable && StateDir::is_new(path));

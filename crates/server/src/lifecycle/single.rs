@@ -100,6 +100,9 @@ pub(super) fn open_state(
         // Without a valid `state` file, the log may be outdated, so use only its tokens.
         predecessor = Some(without_log(&state, 0).map_err(StartError::State)?);
     }
+    if predecessor.is_some() && settings.on_missing_state == OnMissingState::Wait {
+        info!(target: log_targets::SINGLE_START, "{}", StateDir::describe_unused_wait(path));
+    }
     predecessor = predecessor.or_else(|| assumed_predecessor(settings));
     if predecessor.is_none() {
         warn!(target: log_targets::SINGLE_START, "{}", StateDir::describe_new(path));
