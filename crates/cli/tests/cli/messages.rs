@@ -76,6 +76,8 @@ async fn a_nested_call_times_out() {
         Server::start(|request| Act::Reply(Reply::TimedOut { request_id: request.id })).await;
     let inside = failure(server.address, &[], &[("TICKETING_FENCING_TOKEN", "7")]).await;
     assert!(inside.starts_with("75: ") && inside.contains("around this call"), "{inside}");
+    // The inner script may also be run by itself.
+    assert!(inside.contains("keep this lock") && !inside.contains("remove"), "{inside}");
     assert!(!failure(server.address, &[], &[]).await.contains("around this call"));
 }
 

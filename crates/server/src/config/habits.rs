@@ -15,7 +15,8 @@ const OF_SERVER: &[Habit] = &[
     (
         "restart shutdown stop",
         "use the server's supervisor, or SIGTERM. If it is a single server without a state \
-         directory, drain it first. In a cluster, restart one node at a time",
+         directory, drain it first. In a cluster, restart one node at a time, and let \
+         'ticketing-server status --wait-healthy' succeed on each before you stop the next",
     ),
     (
         "-p --bind --host --listen-client-urls --port",

@@ -45,6 +45,12 @@ fn a_new_identity_comes_with_the_wait_for_old_leases() {
 }
 
 #[test]
+fn a_restarted_node_is_healthy_before_the_next_one_stops() {
+    let steps = ["drain it first", "one node at a time", "status --wait-healthy", "before"];
+    assert_steps(&run(&["restart"], &[]).errors, &steps);
+}
+
+#[test]
 fn nobody_is_told_to_remove_the_key_of_a_ca() {
     let home = tempfile::tempdir().expect("a directory");
     let out = home.path().to_str().expect("text");
