@@ -50,6 +50,22 @@ for (const [place, file] of Object.entries(TOKEN_FILES)) {
   });
 }
 
+test("systemd: the settings in the text are safe to copy", () => {
+  assert.deepEqual(results("systemd", 1).parts[0].text.match(/^TICKETING_ON_MISSING_STATE=.*/gm), [
+    "TICKETING_ON_MISSING_STATE=refuse",
+  ]);
+});
+
+for (const place of ["shell", "docker", "compose"]) {
+  test(`${place}: on a replacement machine, the runbook's edit makes the first start wait`, (t) => {
+    const { paste, starts } = machine(t);
+    const edited = { parts: [{ text: results(place, 1).parts[0].text.replace("grant", "wait") }] };
+    paste(edited);
+    paste(edited);
+    assert.deepEqual([...new Set(starts())], ["wait", "refuse"]);
+  });
+}
+
 for (const place of ["systemd", "docker", "compose"]) {
   test(`${place}: a first start that fails or is interrupted is followed by one that refuses`, (t) => {
     for (const shell of ["sh", "bash"]) {

@@ -12,7 +12,6 @@ from clients import url_of_notes
 from commands import REPOSITORY, SCRATCH, CommandError, eventually, run
 
 POD = "ticketing-0"
-UPGRADE = "helm upgrade ticketing packaging/helm/ticketing --values ticketing.yaml"
 FORM = """
 const { plan, parts } = require(process.argv[1]).results("kubernetes", Number(process.argv[2]));
 console.log(JSON.stringify([parts[0].text, plan.secrets.token]));
@@ -88,14 +87,20 @@ def test_the_chart_refuses_an_empty_volume_and_can_wait_instead(kubelet):
     handbook.follow(handbook.CREATE_TOKENS, handbook.INSTALL_SINGLE, handbook.WAIT)
     first = kubelet.pods[POD]
     handbook.add_values("onMissingState: refuse\n")
-    run(UPGRADE)
+    handbook.follow(handbook.UPGRADE)
     eventually(lambda: kubelet.pods.get(POD, first) is not first)
     handbook.follow(handbook.WAIT)
     hold(url_of_notes(kubelet))
 
     miss_two_mounts(kubelet)
     replace_volume(kubelet)
-    run(UPGRADE, "--set", "onMissingState=wait")
+    assert not kubelet.objects("statefulsets")["ticketing"]["status"].get("readyReplicas")
+    handbook.follow(handbook.START_WITH_WAIT)
+    assert_waits(kubelet)
+
+    waiting = kubelet.pods[POD]
+    handbook.follow(handbook.START_WITH_WAIT.replace("=wait", "=refuse"))
+    eventually(lambda: kubelet.pods.get(POD, waiting) is not waiting)
     assert_waits(kubelet)
 
 
