@@ -9,8 +9,8 @@
 //! their group becomes the largest one and loses connections.
 //!
 //! A host that opens thousands of connections responds slowly on each, and displacing them only
-//! adds retries to its load. So if several clients took `CROWD_SLOW_TIME_MIN` to authenticate,
-//! and more connections from their address are about to be displaced, the server pauses accepting.
+//! adds retries to its load. So if several clients took `CROWD_SLOW_TIME_MIN` to authenticate while
+//! their address was next to lose a connection, the server pauses accepting whenever it is full.
 //! New connections then wait in the kernel's queue. Only clients that authenticate can cause a
 //! pause. However, if clients are always this slow and share their address with a flood, the flood
 //! is mistaken for their own burst, and logins take seconds or have to be retried.
@@ -48,6 +48,8 @@ pub(crate) struct Place {
     source: Source,
     stage: Stage,
     standing: Standing,
+    /// The sequence number of this connection's arrival.
+    first_step: u64,
     time_left: Duration,
 }
 
@@ -71,9 +73,11 @@ struct Places {
     last_step: u64,
     /// One group for each [`Stage`], in that order.
     groups: [Group; 3],
+    /// The sequence number of the latest arrival in a crowd, and the source that was then next to
+    /// lose a connection.
+    last_crowd: Option<(u64, Source)>,
     /// Rises with each slow handshake, up to [`CROWD_SLOW_COUNT_MIN`], and falls with each fast
-    /// one. Only counts clients that authenticate during a burst, while their source address is
-    /// next to lose a connection.
+    /// one. Only counts clients that were part of a crowd (see [`Place::was_in_crowd`]).
     slow_count: usize,
     /// Until this time, accepting pauses whenever too many handshakes are pending.
     pause_end: Option<Instant>,
@@ -149,13 +153,19 @@ impl UnauthenticatedConnections {
         }
 
         let (sender, displaced) = oneshot::channel();
-        let standing = Standing::Idle(places.step());
+        let first_step = places.step();
+        let standing = Standing::Idle(first_step);
         let entry = Entry { place_count: 1, since: Instant::now(), _displaced: sender };
         places.group(Stage::New).change(source, |of_source| of_source.insert(standing, entry));
+        if self.is_crowd(&places) {
+            let next = places.largest_group().next_to_go();
+            places.last_crowd = next.map(|(source, _)| (first_step, source));
+        }
 
         let connections = Arc::clone(self);
+        let stage = Stage::New;
         let time_left = self.time_max;
-        Some((Place { connections, source, stage: Stage::New, standing, time_left }, displaced))
+        Some((Place { connections, source, stage, standing, first_step, time_left }, displaced))
     }
 
     /// Whether new connections should stay in the kernel's queue for now.
@@ -231,17 +241,18 @@ impl Place {
         {}
     }
 
-    /// Unregisters a client that has authenticated. If it was slow, and similarly slow connections
-    /// from its source are about to be displaced, this may pause accepting to let them finish.
+    /// Unregisters a client that has authenticated. If it was a slow member of a crowd, this may
+    /// pause accepting to let similarly slow connections finish.
     pub(crate) fn leave_admitted(self) {
         let time_max = self.connections.time_max;
         let taken = time_max.saturating_sub(self.time_left);
         let needed = taken * CROWD_SLOWNESS_FACTOR;
         let mut places = self.connections.lock();
-        let Some((source, silence)) = places.largest_group().next_to_go() else { return };
-        if source != self.source || !self.connections.is_crowd(&places) {
+        if !self.was_in_crowd(&places) {
             return;
         }
+
+        let Some((_, silence)) = places.largest_group().next_to_go() else { return };
         places.slow_count = match taken >= CROWD_SLOW_TIME_MIN {
             true => CROWD_SLOW_COUNT_MIN.min(places.slow_count + 1),
             false => places.slow_count.saturating_sub(1),
@@ -249,6 +260,14 @@ impl Place {
         if silence < needed && (places.slow_count == CROWD_SLOW_COUNT_MIN || places.has_pause()) {
             places.pause_end = places.pause_end.max(Some(Instant::now() + needed.min(time_max)));
         }
+    }
+
+    /// Whether there was a crowd during this handshake, and this connection's source was next to
+    /// lose a connection. The places needn't be full any more. An overloaded host serves its
+    /// connections in turn, so it finishes many handshakes in a row before it opens the next wave
+    /// of connections, and only the first of those handshakes ends while the places are full.
+    fn was_in_crowd(&self, places: &Places) -> bool {
+        places.last_crowd.is_some_and(|(step, next)| step >= self.first_step && next == self.source)
     }
 
     fn set_standing(&mut self, standing: impl FnOnce(u64) -> Standing) {
@@ -549,23 +568,42 @@ mod tests {
 
     impl Full {
         fn new() -> Self {
-            let connections = connections(32);
-            let silent = (0..32).filter_map(|_| connections.enter(source(1))).collect();
-            Self { connections, silent }
+            let mut full = Self { connections: connections(32), silent: Vec::new() };
+            full.fill();
+            full
         }
 
         /// Admits clients that take this long. Returns whether accepting is paused then.
         async fn admit(&mut self, count: usize, from: u8, time: Duration) -> bool {
-            let enter = |from| self.connections.enter(source(from)).expect("a place");
-            let clients: Vec<_> = (0..count).map(|_| enter(from)).collect();
-            sleep(time).await;
-            for (mut place, _displaced) in clients {
-                place.time_left -= time;
+            for (place, _displaced) in self.slow_clients(count, from, time).await {
                 place.leave_admitted();
                 assert!(!self.connections.is_paused(), "a free place is always filled");
-                self.silent.push(enter(1));
+                self.fill();
             }
             self.connections.is_paused()
+        }
+
+        /// Returns clients that have taken this long, and are about to authenticate.
+        async fn slow_clients(
+            &self,
+            count: usize,
+            from: u8,
+            time: Duration,
+        ) -> Vec<(Place, Displaced)> {
+            let enter = |_| self.connections.enter(source(from)).expect("a place");
+            let mut clients: Vec<_> = (0..count).map(enter).collect();
+            sleep(time).await;
+            for (place, _) in &mut clients {
+                place.time_left -= time;
+            }
+            clients
+        }
+
+        fn fill(&mut self) {
+            let free_count =
+                self.connections.count_max - self.connections.lock().connection_count();
+            let enter = |_| self.connections.enter(source(1)).expect("a free place");
+            self.silent.extend((0..free_count).map(enter));
         }
     }
 
@@ -578,6 +616,36 @@ mod tests {
             assert!(full.connections.is_paused());
             sleep(pause / 5).await;
             assert!(!full.connections.is_paused());
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn slow_clients_that_finish_in_a_row_pause_accepting_for_the_next_wave() {
+        let mut full = Full::new();
+        for (place, _displaced) in full.slow_clients(MANY, 1, SLOW).await {
+            place.leave_admitted();
+        }
+        assert!(!full.connections.is_paused(), "a free place is always filled");
+
+        full.fill();
+        assert!(full.connections.is_paused());
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn slow_clients_between_two_floods_cause_no_pause() {
+        for (from, is_after_flood) in [(1, true), (2, false)] {
+            let mut full = Full::new();
+            if is_after_flood {
+                full.silent.clear();
+            }
+            let clients = full.slow_clients(MANY, from, SLOW).await;
+            full.silent.clear();
+            for (place, _displaced) in clients {
+                place.leave_admitted();
+            }
+
+            full.fill();
+            assert!(!full.connections.is_paused(), "source {from} was in no danger");
         }
     }
 
