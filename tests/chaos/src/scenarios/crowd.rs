@@ -26,6 +26,11 @@ const PLACE_COUNT: usize = 104;
 const CLIENT_COUNT: usize = 3 * PLACE_COUNT;
 /// A crowd stays until the server has signed so many greetings of its clients.
 const SIGNATURE_COUNT: usize = 4 * PLACE_COUNT;
+/// With this key, the server's signatures limit the rate of handshakes.
+const SLOW_KEY_SIZE_BITS: u32 = 4_096;
+/// With this key, the clients' overloaded host limits that rate. If the server did, the clients
+/// would catch up and answer quickly, and the server would rightly end its pause in accepting.
+const FAST_KEY_SIZE_BITS: u32 = 2_048;
 /// How long a client takes to answer a signature.
 const ROUND_TRIP: Duration = Duration::from_millis(5);
 /// What each step of a handshake costs on an overloaded host, whose clients take turns.
@@ -37,16 +42,33 @@ const TIME_MAX: Duration = Duration::from_secs(120);
 type Stream = StreamOwned<ClientConnection, TcpStream>;
 
 pub(super) fn crowd(program: &Path, _: Plan) -> Result<String, String> {
-    let mut server = Server::start(program, "crowd", 4_096)?;
-    server.restart_with_files(FILE_COUNT_MAX)?;
+    let start = |name, key_bits| {
+        let mut server = Server::start(program, name, key_bits)?;
+        server.restart_with_files(FILE_COUNT_MAX).map(|()| server)
+    };
+    let slow_server = start("crowd-slow", SLOW_KEY_SIZE_BITS)?;
+    let fast_server = start("crowd-fast", FAST_KEY_SIZE_BITS)?;
 
     let come = |name: &str, is_asked_again| {
-        let clients = Clients::of(&server, is_asked_again);
-        let clients = clients.map_err(|error| format!("the certificate: {error}"))?;
         let named = |text| format!("with {name}: {text}");
-        clients.come_in_every_way().map(named).map_err(named)
+        come_in_every_way(&slow_server, &fast_server, is_asked_again).map(named).map_err(named)
     };
     Ok([come("one round trip", false)?, come("a second round trip", true)?].join(". "))
+}
+
+fn come_in_every_way(
+    slow_server: &Server,
+    fast_server: &Server,
+    is_asked_again: bool,
+) -> Result<String, String> {
+    let clients_of = |server| {
+        Clients::of(server, is_asked_again).map_err(|error| format!("the certificate: {error}"))
+    };
+    let clients = clients_of(slow_server)?;
+
+    clients.come_after_strangers().map_err(|error| format!("after silent strangers: {error}"))?;
+    let slow = clients_of(fast_server)?.come_slowly()?;
+    Ok([slow, clients.come_at_once(0)?, clients.come_at_once(PLACE_COUNT)?].join("; "))
 }
 
 struct Clients {
@@ -70,12 +92,6 @@ impl Clients {
         // Otherwise the clients would remember P-384 from the first handshake, and begin with it.
         config.resumption = Resumption::disabled();
         Ok(Self { address: server.address, config: Arc::new(config), is_asked_again })
-    }
-
-    fn come_in_every_way(&self) -> Result<String, String> {
-        self.come_after_strangers().map_err(|error| format!("after silent strangers: {error}"))?;
-        let slow = self.come_slowly()?;
-        Ok([slow, self.come_at_once(0)?, self.come_at_once(PLACE_COUNT)?].join("; "))
     }
 
     /// Strangers at the client's address greet, fall silent and take all places. The client gets in
