@@ -125,6 +125,21 @@ async fn a_release_without_a_definite_answer_is_unconfirmed_after_five_seconds()
 }
 
 #[tokio::test(start_paused = true)]
+async fn an_unanswered_attempt_in_the_last_second_does_not_prolong_a_release() {
+    let (_broker, _network, [mut first, _second], ticket) = held().await;
+    let begin = Instant::now();
+    let release = releasing(ticket);
+
+    while begin.elapsed() < Duration::from_millis(4_700) {
+        let request_id = first.request().await.id;
+        first.reply(Reply::Indeterminate { request_id }).await;
+    }
+
+    assert_eq!(ended(release).await, Err(Error::ReleaseUnconfirmed));
+    assert_eq!(begin.elapsed(), seconds(5));
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_release_without_a_connection_is_unconfirmed_after_five_seconds() {
     let (_broker, network, peers, ticket) = held().await;
     drop((network, peers));
