@@ -33,6 +33,7 @@ pub(super) fn scenarios() -> Vec<Scenario> {
         Scenario::new(group, "outage-of-270s", |context| outage(context, LONG_OUTAGE))
             .long(time_max),
         Scenario::new(group, "outage-until-the-end", until_the_end),
+        Scenario::new(group, "frozen-near-the-end", frozen),
         Scenario::new(group, "token-refused-at-the-start", token_at_start),
         Scenario::new(group, "token-refused-later", token_later),
         Scenario::new(group, "token-refused-on-one-connection", token_on_one_connection),
@@ -98,6 +99,21 @@ async fn until_the_end(context: TestContext) -> Check {
     let outcome = wait.call.expect("error Indeterminate").await?;
     let begun = Moment { latest: wait.request.at, ..wait.begun };
     timing("the whole wait and its grace", SHORT_WAIT + ANSWER_GRACE, begun, outcome.at)?;
+    wait.leaves_no_lock().await
+}
+
+/// The client gives its connection up as silent when less than a release window of the grace is
+/// left. The call still ends with the grace, and its withdrawal continues in the background.
+async fn frozen(context: TestContext) -> Check {
+    const WAIT_MAX: Duration = Duration::from_secs(1);
+    let words = format!("key=61 wait_ms=1000 lease=30 wait_max_ms={}", WAIT_MAX.as_millis());
+    let mut wait = Wait::start(context.single().await?, &words).await?;
+
+    // The mock server reads and answers nothing in the meantime.
+    let outcome = wait.call.expect("error Indeterminate").await?;
+    timing("the whole wait and its grace", WAIT_MAX + ANSWER_GRACE, wait.begun, outcome.at)?;
+
+    wait.stop_server();
     wait.leaves_no_lock().await
 }
 

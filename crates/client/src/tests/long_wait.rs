@@ -70,6 +70,35 @@ async fn an_outage_beyond_the_whole_wait_is_indeterminate() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_server_that_freezes_near_the_end_does_not_prolong_the_wait() {
+    let (broker, mut network) = single();
+    let mut frozen = network.accept().await;
+    let (begin, call) = (Instant::now(), acquiring(&broker, "k", long(2)));
+    frozen.request().await;
+    assert_eq!((failed(call).await, begin.elapsed()), (Error::Indeterminate, seconds(7)));
+
+    outage(&mut network, seconds(60)).await;
+    withdrawal(&mut network.accept().await, 1, frozen.nonce).await;
+}
+
+/// The wait of a request is rounded up, so a round can outlast the whole wait.
+#[tokio::test(start_paused = true)]
+async fn a_request_that_is_lost_after_the_grace_is_withdrawn_in_the_background() {
+    let (broker, mut network) = single();
+    let (begin, call) = (Instant::now(), acquiring(&broker, "k", long(2)));
+    sleep(Duration::from_millis(900)).await;
+    let mut peer = network.accept().await;
+    peer.request().await;
+    wait(&mut peer, Duration::from_millis(6_600)).await;
+    let nonce = peer.nonce;
+    drop(peer);
+    assert_eq!(failed(call).await, Error::Indeterminate);
+    assert_eq!(begin.elapsed(), Duration::from_millis(7_500));
+
+    withdrawal(&mut network.accept().await, 1, nonce).await;
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_cancelled_wait_is_withdrawn_for_ten_more_minutes_and_not_for_days() {
     for (rest, is_withdrawn) in [(590, true), (610, false)] {
         let (_broker, mut network, call, _) = lost(604_800).await;
