@@ -67,6 +67,14 @@ BUGS = [
         scenario="routing/leader-from-M",
         failure="expected slot after M",
     ),
+    Bug(
+        name="counts a lease from the answer to a probe",
+        file="_core/session.py",
+        right="self.owed_count -= 1",
+        wrong="self.owed_count -= 1; import time; sent = (time.monotonic(), sent[1])",
+        scenario="lease/from-probe",
+        failure="of the lease left",
+    ),
 ]
 
 

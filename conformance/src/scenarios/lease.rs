@@ -1,11 +1,12 @@
 //! Group `lease`: how long a holder may rely on its lock. The lease counts from the last moment at
 //! which the lock was certainly not granted yet.
 
+use super::silence::first_probe;
 use super::{Moment, routing, timing};
 use crate::clock;
 use crate::driver::Pending;
 use crate::failure::{Check, fail, same};
-use crate::limits::{EARLINESS_MAX, LATENESS_MAX, PROBE_PAUSE};
+use crate::limits::{ANSWER_DELAY, EARLINESS_MAX, LATENESS_MAX, PROBE_PAUSE};
 use crate::mock::frame::{Request, answer, answer_byte, granted, leader};
 use crate::mock::server::MockServer;
 use crate::suite::scenario::{Broker, Group, Scenario, TestContext};
@@ -14,7 +15,7 @@ use std::time::{Duration, Instant};
 
 const TOKEN: u64 = 0x1ea5e;
 const LEASE: Duration = Duration::from_secs(30);
-/// Time between two requests. It is too short for a probe.
+/// Time between two requests. Even with [`ANSWER_DELAY`], it is too short for a probe.
 const PAUSE: Duration = Duration::from_millis(600);
 
 pub(super) fn scenarios() -> Vec<Scenario> {
@@ -22,6 +23,7 @@ pub(super) fn scenarios() -> Vec<Scenario> {
         Scenario::new(Group::Lease, "probes-once-a-second", |context| probes(context, Some('R'))),
         Scenario::new(Group::Lease, "probe-of-older-server", |context| probes(context, Some('N'))),
         Scenario::new(Group::Lease, "probe-without-answer", |context| probes(context, None)),
+        Scenario::new(Group::Lease, "from-probe", slow_probe),
         Scenario::new(Group::Lease, "no-probe-without-need", no_probe),
         Scenario::new(Group::Lease, "end-is-reported", end),
     ];
@@ -49,9 +51,8 @@ async fn one_connection(context: &TestContext) -> Check<(MockServer, Broker)> {
 }
 
 /// Checks that the lease of a call counts from the time at which the client sent a certain request.
-/// The mock server sent the grant at `granted`.
-async fn counts_from(sent: Moment, call: &mut Pending, granted: Instant) -> Check {
-    let left = call.granted(TOKEN).await?;
+/// The mock server sent the grant at `granted`, and the call returned with `left` of its 30 s.
+pub(super) fn counts_from(sent: Moment, granted: Instant, left: Duration) -> Check {
     let most = LEASE.saturating_sub(granted - sent.latest) + EARLINESS_MAX;
     let least = LEASE.saturating_sub(clock::now() - sent.earliest + EARLINESS_MAX);
     if !(least..=most).contains(&left) {
@@ -60,18 +61,30 @@ async fn counts_from(sent: Moment, call: &mut Pending, granted: Instant) -> Chec
     Ok(())
 }
 
+/// Grants a call with a lease of 30 s, and checks that this counts from `sent`.
+async fn grant(
+    server: &mut MockServer,
+    call: &mut Pending,
+    acquire: &Request,
+    sent: Moment,
+) -> Check {
+    let granted = clock::now();
+    server.reply_success(acquire, TOKEN).await?;
+    counts_from(sent, granted, call.granted(TOKEN).await?)
+}
+
 /// Grants a call with a lease of 30 s, and checks that this counts from its acquire.
 pub(super) async fn grant_counts_from_sending(
     server: &mut MockServer,
     call: &mut Pending,
     acquire: &Request,
 ) -> Check {
-    let granted = clock::now();
-    server.reply_success(acquire, TOKEN).await?;
-    counts_from(Moment { earliest: call.at, latest: acquire.at }, call, granted).await
+    let sent = Moment { earliest: call.at, latest: acquire.at };
+    grant(server, call, acquire, sent).await
 }
 
-/// A request that was sent later is answered with `op` before the grant.
+/// A request that was sent later is answered with `op` before the grant. The answer is slow, and
+/// proves nothing about the time that it took.
 async fn later_answer(context: TestContext, op: char, is_known: bool, counts: bool) -> Check {
     let (mut server, broker) = one_connection(&context).await?;
     if is_known {
@@ -97,12 +110,26 @@ async fn later_answer(context: TestContext, op: char, is_known: bool, counts: bo
         'E' => answer_byte('E', request.id(), 1),
         _ => answer(op, request.id()),
     };
+    tokio::time::sleep(ANSWER_DELAY).await;
     server.reply(request.conn, &reply).await?;
     later.outcome().await?;
     let second = Moment { earliest: later.at, latest: request.at };
-    let granted = clock::now();
-    server.reply_success(&acquire, TOKEN).await?;
-    counts_from(if counts { second } else { first }, &mut call, granted).await
+    grant(&mut server, &mut call, &acquire, if counts { second } else { first }).await
+}
+
+/// The server may have granted the lock right after it read the probe, however late both answers
+/// arrive.
+async fn slow_probe(context: TestContext) -> Check {
+    let (mut server, broker) = one_connection(&context).await?;
+    let mut call = broker.acquire("61", 20_000, 30);
+    let acquire = server.request_of('A').await?;
+    let probe = first_probe(&mut server).await?;
+
+    tokio::time::sleep(ANSWER_DELAY).await;
+    server.reply(probe.conn, &answer('R', probe.id())).await?;
+
+    let sent = Moment { earliest: call.at + PROBE_PAUSE - EARLINESS_MAX, latest: probe.at };
+    grant(&mut server, &mut call, &acquire, sent).await
 }
 
 /// While a call waits and nothing else is answered, the client asks once a second. `op` is the
@@ -139,9 +166,7 @@ async fn probes(context: TestContext, op: Option<char>) -> Check {
     } else {
         same("number of probes", 1, server.probes.len())?;
     }
-    let granted = clock::now();
-    server.reply_success(&acquire, TOKEN).await?;
-    counts_from(sent, &mut call, granted).await
+    grant(&mut server, &mut call, &acquire, sent).await
 }
 
 /// The answers that spare a client its probes. On a busy machine they may come too late for that.

@@ -304,7 +304,7 @@ async fn slot_2_names(server: &mut MockServer, slot: u8) -> Check<Instant> {
     Ok(before)
 }
 
-async fn first_probe(server: &mut MockServer) -> Check<Request> {
+pub(super) async fn first_probe(server: &mut MockServer) -> Check<Request> {
     let end = clock::now() + STEP_LIMIT;
     while clock::now() < end {
         server.quiet_for(SUSPICION / 50).await?;

@@ -3,7 +3,7 @@
 use super::{Hold, TOKEN};
 use crate::clock;
 use crate::failure::{Check, fail, same};
-use crate::limits::{LATENESS_MAX, QUIET_TIME, RELEASE_ATTEMPT};
+use crate::limits::{ANSWER_DELAY, LATENESS_MAX, QUIET_TIME, RELEASE_ATTEMPT};
 use crate::mock::frame::{NO_SLOT, answer, leader};
 use crate::scenarios::{at_most, timing};
 use crate::suite::scenario::{Group, Scenario, TestContext};
@@ -26,10 +26,12 @@ pub(super) fn scenarios() -> Vec<Scenario> {
     ]
 }
 
-/// The second renewal reaches the bound, so there is no third.
+/// The bound counts from the beginning of the first renewal. The second renewal reaches it, so
+/// there is no third.
 async fn bound(context: TestContext) -> Check {
     const BOUND: Duration = Duration::from_secs(7);
     let (mut hold, first) = Hold::grant(context.single().await?, 6, "hold_max=7").await?;
+    tokio::time::sleep(ANSWER_DELAY).await;
     hold.confirm(&first).await?;
     hold.call.granted(TOKEN).await?;
     let (begun, mut end) = (hold.begun, hold.broker.lease_end(&hold.call));

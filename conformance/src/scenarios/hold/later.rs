@@ -3,14 +3,13 @@
 use super::{Hold, KEY, SETBACKS, Setback, TOKEN, renewal};
 use crate::clock;
 use crate::failure::{Check, fail, same};
-use crate::limits::{EARLINESS_MAX, QUIET_TIME, RELEASE_ATTEMPT, RELEASE_WINDOW, SILENCE};
-use crate::limits::{STEP_LIMIT, SUSPICION};
+use crate::limits::{ANSWER_DELAY, EARLINESS_MAX, QUIET_TIME, RELEASE_ATTEMPT, RELEASE_WINDOW};
+use crate::limits::{SILENCE, STEP_LIMIT, SUSPICION};
 use crate::mock::frame::{Identity, answer};
 use crate::mock::server::Event;
-use crate::scenarios::{events, timing};
+use crate::scenarios::{Moment, events, lease, timing};
 use crate::suite::scenario::{Group, Scenario, TestContext};
 use crate::suite::warm_up::answer_withdrawal;
-use std::time::Duration;
 
 pub(super) fn scenarios() -> Vec<Scenario> {
     let group = Group::Hold;
@@ -119,9 +118,9 @@ async fn no_limit(context: TestContext) -> Check {
     other.still_open()
 }
 
-/// The answer to a renewal shows that a waiting call had not been granted when it was sent.
+/// The answer to a renewal shows that a waiting call had not been granted when the renewal was
+/// sent. It may have been granted long before the answer arrives.
 async fn proves_time(context: TestContext, op: char) -> Check {
-    const OTHER_LEASE: Duration = Duration::from_secs(30);
     let (mut server, broker) = context.lively("").await?;
     answer_withdrawal(&mut server, &broker, 'R').await?;
     let mut hold = Hold::start((server, broker), 6).await?;
@@ -129,12 +128,12 @@ async fn proves_time(context: TestContext, op: char) -> Check {
     let acquire = hold.server.request_of('A').await?;
     let request = hold.next().await?;
     same("connection", acquire.conn, request.conn)?;
+
+    tokio::time::sleep(ANSWER_DELAY).await;
     hold.server.reply(request.conn, &answer(op, request.id())).await?;
+    let granted = clock::now();
     hold.server.reply_success(&acquire, TOKEN + 1).await?;
-    let left = other.granted(TOKEN + 1).await?;
-    let least = OTHER_LEASE.saturating_sub(hold.begun.earliest.elapsed() + EARLINESS_MAX * 2);
-    if left < least {
-        return fail(format!("at least {least:?} of the lease left"), format!("{left:?}"));
-    }
-    Ok(())
+
+    let sent = Moment { earliest: hold.begun.earliest - EARLINESS_MAX, ..hold.begun };
+    lease::counts_from(sent, granted, other.granted(TOKEN + 1).await?)
 }

@@ -68,6 +68,19 @@ async fn the_lease_is_renewed_after_each_third_until_the_bound() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn the_lease_counts_from_sending_the_first_renewal_and_not_from_its_answer() {
+    let (broker, mut network) = single();
+    let mut peer = network.accept().await;
+    let call = acquiring(&broker, "k", long(600));
+    let first = grant(&mut peer).await;
+
+    sleep(seconds(1)).await;
+    peer.reply(first.released()).await;
+
+    assert_eq!(granted(call).await.remaining(), seconds(29));
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_grant_whose_hold_is_not_confirmed_is_released() {
     type Answer = fn(&servers::Request) -> Reply;
     let cases: [(Answer, Error); 2] =

@@ -17,7 +17,7 @@ pub(super) async fn confirm_withdrawal(broker: &Broker, peer: &mut MemoryPeer) {
 }
 
 /// Returns how much of a lease of 30 s is left if another acquire, which was sent 600 ms after the
-/// first one, is answered before the grant.
+/// first one, is answered 300 ms later, just before the grant.
 async fn remaining(is_confirmed: bool, answer: fn(&servers::Request) -> Reply) -> Duration {
     let (broker, mut network) = single();
     let mut peer = network.accept().await;
@@ -30,6 +30,7 @@ async fn remaining(is_confirmed: bool, answer: fn(&servers::Request) -> Reply) -
     tokio::time::sleep(Duration::from_millis(600)).await;
     let _other = acquiring(&broker, "other", options(5, 30));
     let request = peer.request().await;
+    tokio::time::sleep(Duration::from_millis(300)).await;
     peer.reply(answer(&request)).await;
     peer.reply(first.granted(8)).await;
     granted(call).await.remaining()
@@ -37,7 +38,8 @@ async fn remaining(is_confirmed: bool, answer: fn(&servers::Request) -> Reply) -
 
 #[tokio::test(start_paused = true)]
 async fn the_lease_counts_from_the_latest_answered_request() {
-    let early = Duration::from_millis(29_400);
+    let early = Duration::from_millis(29_100);
+    let late = Duration::from_millis(29_700);
     let granted = |request: &servers::Request| request.granted(7);
     let timed_out = |request: &servers::Request| Reply::TimedOut { request_id: request.id };
     let busy = |request: &servers::Request| Reply::Busy { request_id: request.id };
@@ -45,11 +47,27 @@ async fn the_lease_counts_from_the_latest_answered_request() {
         let (request_id, code) = (request.id, ErrorCode::BadKey);
         Reply::Refused { request_id, code }
     };
-    assert_eq!(remaining(true, granted).await, seconds(30));
-    assert_eq!(remaining(true, timed_out).await, seconds(30));
+    assert_eq!(remaining(true, granted).await, late);
+    assert_eq!(remaining(true, timed_out).await, late);
     assert_eq!(remaining(true, busy).await, early);
     assert_eq!(remaining(true, refused).await, early);
     assert_eq!(remaining(false, granted).await, early, "an older server");
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_lease_counts_from_sending_a_probe_and_not_from_its_answer() {
+    let (broker, mut network) = single();
+    let mut peer = network.accept().await;
+    let call = acquiring(&broker, "k", options(60, 30));
+    let acquire = peer.request().await;
+    let nonce = peer.nonce;
+    let probe = withdrawal(&mut peer, 2, nonce).await;
+
+    tokio::time::sleep(seconds(2)).await;
+    peer.reply(probe.released()).await;
+    peer.reply(acquire.granted(8)).await;
+
+    assert_eq!(granted(call).await.remaining(), seconds(28));
 }
 
 #[tokio::test(start_paused = true)]
