@@ -1,14 +1,13 @@
 //! When a node starts an election: after its election timeout, early when the connection to the
 //! leader closes, and again soon after a failed election.
 
+use crate::consensus::{Consensus, Role};
 use crate::limits::{
     CAMPAIGN_COUNT_MAX, CAMPAIGN_PAUSE_TICKS, CAMPAIGN_START_TICKS, CAMPAIGN_STEP_TICKS,
     ELECTION_MARGIN_TICKS, ELECTION_TICKS_MAX, ELECTION_TICKS_MIN, ROUND_TRIP_TICKS_MAX,
     TICK_MILLISECONDS,
 };
 use crate::random::Random;
-use crate::storage::Log;
-use raft::{INVALID_ID, RawNode, StateRole};
 use std::time::Duration;
 
 /// A series of elections in quick succession, until there is a leader or the tries run out.
@@ -49,28 +48,30 @@ impl Elections {
     }
 
     /// Handles one tick: advances the clock of raft-rs, and starts an election if one is due.
-    pub(crate) fn tick(&mut self, node: &mut RawNode<Log>, has_disk: bool) {
-        let elapsed = node.raft.election_elapsed;
+    pub(crate) fn tick(&mut self, node: &mut Consensus, has_disk: bool) {
+        let elapsed = node.election_elapsed_ticks();
         let is_due = self.advance();
         if is_due {
             node.tick();
         }
 
-        if !node.raft.promotable() && node.raft.election_elapsed > ELECTION_TICKS_MAX {
+        if !node.is_electable() && node.election_elapsed_ticks() > ELECTION_TICKS_MAX {
             // A learner never starts an election, so it would otherwise report a dead leader for
             // ever.
-            node.raft.leader_id = INVALID_ID;
+            node.forget_leader();
         }
 
-        if node.raft.leader_id != INVALID_ID || !node.raft.promotable() {
+        // A candidate that awaits votes has a majority from its pre-vote. Usually the voters only
+        // have to persist their votes, and a new election would make them start again.
+        if node.leader().is_some() || !node.is_electable() {
             self.campaign = None;
-        } else if !(has_disk && awaits_votes(node)) && self.is_next_due() {
+        } else if !(has_disk && node.awaits_votes()) && self.is_next_due() {
             // raft-rs ignores this call while a committed membership change is unapplied. The
             // series of elections continues either way.
-            let _ = node.campaign();
-        } else if matches!(node.raft.state, StateRole::Candidate | StateRole::PreCandidate)
+            node.campaign();
+        } else if node.role() == Role::Candidate
             && self.campaign.is_none()
-            && node.raft.election_elapsed < elapsed
+            && node.election_elapsed_ticks() < elapsed
         {
             // The timeout has just started an election, so schedule quick retries. It may fail if a
             // voter still follows the old leader or another node campaigns too, and waiting for
@@ -80,7 +81,7 @@ impl Elections {
         }
 
         // Pick a new timeout if raft-rs has just reset its election timer.
-        if node.raft.election_elapsed < elapsed + usize::from(is_due) {
+        if node.election_elapsed_ticks() < elapsed + usize::from(is_due) {
             self.renew_timeout(node);
         } else {
             self.override_timeout(node);
@@ -100,8 +101,8 @@ impl Elections {
     }
 
     /// Forgets the leader, and schedules an election without waiting for the election timeout.
-    pub(crate) fn start_early(&mut self, node: &mut RawNode<Log>) {
-        node.raft.leader_id = INVALID_ID;
+    pub(crate) fn start_early(&mut self, node: &mut Consensus) {
+        node.forget_leader();
         self.start_series(CAMPAIGN_START_TICKS + self.head_start());
     }
 
@@ -136,12 +137,12 @@ impl Elections {
 
     /// Replaces the election timeout that raft-rs drew from the system's random source with our
     /// seeded one. Must follow every call in which raft-rs may have reset its timeout.
-    pub(crate) fn override_timeout(&self, node: &mut RawNode<Log>) {
-        node.raft.set_randomized_election_timeout(self.timeout_ticks);
+    pub(crate) fn override_timeout(&self, node: &mut Consensus) {
+        node.set_election_timeout(self.timeout_ticks);
     }
 
     /// Sets a new election timeout.
-    pub(crate) fn renew_timeout(&mut self, node: &mut RawNode<Log>) {
+    pub(crate) fn renew_timeout(&mut self, node: &mut Consensus) {
         self.pick_timeout();
         self.override_timeout(node);
     }
@@ -182,12 +183,4 @@ impl Elections {
         self.campaign = Some(Campaign { ticks_left, tries_left });
         true
     }
-}
-
-/// Whether the node is a candidate that no voter has rejected. Usually a majority has agreed in the
-/// pre-vote, so the voters only have to persist their votes, and a new election would make them
-/// start again.
-fn awaits_votes(node: &RawNode<Log>) -> bool {
-    let (_, refused_count, _) = node.raft.prs().tally_votes();
-    node.raft.state == StateRole::Candidate && refused_count == 0
 }

@@ -48,6 +48,7 @@
 
 mod activity;
 mod check;
+mod consensus;
 mod convert;
 mod durability;
 mod election;
@@ -64,11 +65,12 @@ mod saved;
 mod storage;
 mod transfers;
 
+pub use consensus::{Role, SnapshotOutcome};
 pub use durability::Write;
 pub use error::{MembershipFault, ProposeError, SavedFault, SnapshotFault, StepFault};
 pub use id::{NodeId, ProposalId};
 pub use machine::{Applied, StateMachine};
 pub use membership::{Membership, MembershipChange};
 pub use message::{Body, Entry, Message, Payload, SnapshotMeta, VoteKind};
-pub use node::{Event, MemberStatus, Output, RaftLog, Ranks, Role, SnapshotOutcome, Status};
+pub use node::{Event, MemberStatus, Output, RaftLog, Ranks, Status};
 pub use saved::{Replay, SavedLog};

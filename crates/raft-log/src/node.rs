@@ -1,9 +1,9 @@
 //! One node of the replicated log: its inputs, state and outputs.
 //!
-//! `RaftLog` connects raft-rs with five parts, each of which keeps its state private. `Durability`
-//! knows what the disk has, `Elections` when to campaign, `PeerActivity` which peers are active,
-//! `SnapshotTransfers` which peers catch up through a snapshot, and `OpenProposals` which entries
-//! this node has proposed.
+//! `RaftLog` connects six parts, each of which keeps its state private. `Consensus` runs raft-rs,
+//! `Durability` knows what the disk has, `Elections` when to campaign, `PeerActivity` which peers
+//! are active, `SnapshotTransfers` which peers catch up through a snapshot, and `OpenProposals`
+//! which entries this node has proposed.
 
 mod compaction;
 mod disk;
@@ -12,16 +12,13 @@ mod peers;
 
 use crate::activity::PeerActivity;
 use crate::check::{View, check};
+use crate::consensus::{Consensus, Role, SnapshotOutcome};
 use crate::convert;
 use crate::durability::Durability;
 use crate::election::Elections;
 use crate::error::{MembershipFault, ProposeError, StepFault};
 use crate::id::{NodeId, ProposalId};
-use crate::limits::{
-    APPEND_SIZE_BYTES_MAX, APPENDS_IN_FLIGHT_MAX, ELECTION_TICKS_MAX, ELECTION_TICKS_MIN,
-    ENTRY_SIZE_BYTES_MAX, HEARTBEAT_TICKS, SLOT_COUNT_MAX, TERM_OR_INDEX_LIMIT,
-    UNCOMMITTED_SIZE_BYTES_MAX,
-};
+use crate::limits::{ENTRY_SIZE_BYTES_MAX, SLOT_COUNT_MAX, TERM_OR_INDEX_LIMIT};
 use crate::machine::StateMachine;
 use crate::membership::{Membership, MembershipChange};
 use crate::message::{Body, Message, SnapshotMeta};
@@ -29,7 +26,6 @@ use crate::proposals::OpenProposals;
 use crate::storage::Log;
 use crate::transfers::SnapshotTransfers;
 use bytes::Bytes;
-use raft::{RawNode, SnapshotStatus, StateRole};
 
 /// A bootstrapped log starts after this index. It is above 0 so that a joining node always needs a
 /// snapshot: the initial members are listed in snapshots, but not in any log entry.
@@ -39,19 +35,6 @@ const BOOTSTRAP_TERM: u64 = 1;
 /// How much the caller prefers each slot as the next leader. The highest number is the best, and
 /// `None` rules a slot out.
 pub type Ranks = [Option<u64>; SLOT_COUNT_MAX];
-
-/// The role of a node.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Role {
-    /// Requests votes.
-    Candidate,
-    /// Follows a leader, or waits for one.
-    Follower,
-    /// Accepts proposals and replicates them.
-    Leader,
-    /// Receives the log, but does not vote.
-    Learner,
-}
 
 /// A change that the caller may have to act on.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -92,15 +75,6 @@ pub struct Output {
     pub installed: Option<(SnapshotMeta, Bytes)>,
 }
 
-/// The result of sending a snapshot.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum SnapshotOutcome {
-    /// The peer has received the whole snapshot.
-    Sent,
-    /// Sending failed. The snapshot should be sent again.
-    Failed,
-}
-
 /// The status of a member.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct MemberStatus {
@@ -138,7 +112,7 @@ pub struct Status {
 /// One node of a replicated log.
 pub struct RaftLog<M: StateMachine> {
     id: NodeId,
-    raft: RawNode<Log>,
+    raft: Consensus,
     membership: Membership,
     applied: u64,
     activity: PeerActivity,
@@ -186,29 +160,9 @@ impl<M: StateMachine> RaftLog<M> {
         applied: u64,
         seed: u64,
     ) -> Self {
-        let config = raft::Config {
-            id: id.get(),
-            election_tick: ELECTION_TICKS_MIN,
-            min_election_tick: ELECTION_TICKS_MIN,
-            max_election_tick: ELECTION_TICKS_MAX,
-            heartbeat_tick: HEARTBEAT_TICKS,
-            applied,
-            max_size_per_msg: APPEND_SIZE_BYTES_MAX,
-            max_inflight_msgs: APPENDS_IN_FLIGHT_MAX,
-            check_quorum: true,
-            pre_vote: true,
-            // Don't broadcast each new commit index, which would double the number of messages.
-            // Followers learn it from the next append or heartbeat.
-            skip_bcast_commit: true,
-            max_uncommitted_size: UNCOMMITTED_SIZE_BYTES_MAX,
-            ..raft::Config::default()
-        };
-        let logger = slog::Logger::root(slog::Discard, slog::o!());
-        let raft = RawNode::new(&config, log, &logger).expect("the configuration is constant");
-
         let mut node = Self {
             id,
-            raft,
+            raft: Consensus::new(id, log, applied),
             membership,
             applied,
             activity: PeerActivity::default(),
@@ -267,7 +221,7 @@ impl<M: StateMachine> RaftLog<M> {
         let view = View {
             id: self.id,
             term: self.term(),
-            last_index: self.raft.raft.raft_log.last_index(),
+            last_index: self.raft.last_index(),
             is_leader: self.role() == Role::Leader,
             membership: &self.membership,
         };
@@ -301,8 +255,7 @@ impl<M: StateMachine> RaftLog<M> {
 
         let transfer =
             matches!(message.body, Body::TimeoutNow).then_some((message.term + 1, message.from));
-        // The error can be ignored: it only means that raft-rs dropped a reply from a non-member.
-        let _ = self.raft.step(convert::to_raft(message));
+        self.raft.step(message);
         self.transferred = transfer.filter(|(term, _)| *term == self.term()).or(self.transferred);
 
         self.run_until_idle(machine, out);
@@ -329,13 +282,7 @@ impl<M: StateMachine> RaftLog<M> {
             return Err(ProposeError::NotLeader);
         }
 
-        let entry = raft::eraftpb::Entry { data, ..raft::eraftpb::Entry::default() };
-        let mut message = raft::eraftpb::Message::default();
-        message.set_msg_type(raft::eraftpb::MessageType::MsgPropose);
-        message.from = self.id.get();
-        message.set_entries(vec![entry].into());
-        self.raft.step(message).map_err(|_| ProposeError::Busy)?;
-
+        self.raft.propose(data)?;
         let proposal = self.open_proposal();
         self.run_until_idle(machine, out);
         Ok(proposal)
@@ -388,22 +335,19 @@ impl<M: StateMachine> RaftLog<M> {
         if self.role() != Role::Leader {
             return Err(ProposeError::NotLeader);
         }
-        if self.raft.raft.has_pending_conf() {
+        if self.raft.has_pending_change() {
             return Err(ProposeError::Membership(MembershipFault::Pending));
         }
         let after = self.membership.after(change).map_err(ProposeError::Membership)?;
         if !after.is_voter(self.id) {
             return Err(ProposeError::Membership(MembershipFault::RemovesLeader));
         }
-        let context = convert::encode_change(change);
-        self.raft
-            .propose_conf_change(context, convert::conf_change(change))
-            .map_err(|_| ProposeError::Busy)?;
+        self.raft.propose_change(change)?;
         Ok(self.open_proposal())
     }
 
     fn open_proposal(&mut self) -> ProposalId {
-        self.proposals.open(self.raft.raft.raft_log.last_index())
+        self.proposals.open(self.raft.last_index())
     }
 
     /// Sets which slots to prefer as the target of future leadership transfers.
@@ -431,7 +375,7 @@ impl<M: StateMachine> RaftLog<M> {
     /// Whether a leadership transfer is in progress. If the target dies or does not take over
     /// within an election timeout, this node remains the leader.
     pub fn is_handing_over(&self) -> bool {
-        self.raft.raft.lead_transferee.is_some()
+        self.raft.transfer_target().is_some()
     }
 
     fn transfer(&mut self) -> Option<NodeId> {
@@ -439,7 +383,7 @@ impl<M: StateMachine> RaftLog<M> {
             return None;
         }
         let (target, _) = self.successor()?;
-        self.raft.transfer_leader(target.get());
+        self.raft.start_transfer(target);
         Some(target)
     }
 
@@ -451,7 +395,7 @@ impl<M: StateMachine> RaftLog<M> {
 
     fn successor(&self) -> Option<(NodeId, u64)> {
         self.successors().max_by_key(|&(id, rank)| {
-            let matched = self.raft.raft.prs().get(id.get()).map_or(0, |peer| peer.matched);
+            let matched = self.raft.progress(id).map_or(0, |peer| peer.matched);
             (matched, self.activity.is_prompt(id), rank, self.activity.last_heard(id))
         })
     }
@@ -461,10 +405,10 @@ impl<M: StateMachine> RaftLog<M> {
     /// the leader is still alive, that wastes an election but is safe, because no request relies on
     /// a leader lease.
     pub fn link_closed(&mut self, peer: NodeId, machine: &mut M, out: &mut Output) {
-        self.raft.report_unreachable(peer.get());
+        self.raft.report_unreachable(peer);
         self.activity.link_closed(peer);
-        if self.raft.raft.lead_transferee == Some(peer.get()) {
-            self.raft.raft.abort_leader_transfer();
+        if self.raft.transfer_target() == Some(peer) {
+            self.raft.abort_transfer();
         }
         if self.leader() == Some(peer) && self.role() != Role::Leader {
             self.elections.start_early(&mut self.raft);
@@ -480,15 +424,11 @@ impl<M: StateMachine> RaftLog<M> {
         machine: &mut M,
         out: &mut Output,
     ) {
-        let status = match outcome {
-            SnapshotOutcome::Failed => SnapshotStatus::Failure,
-            SnapshotOutcome::Sent => {
-                // Receiving the snapshot also shows that the peer is active.
-                self.heard(to);
-                SnapshotStatus::Finish
-            }
-        };
-        self.raft.report_snapshot(to.get(), status);
+        if outcome == SnapshotOutcome::Sent {
+            // Receiving the snapshot also shows that the peer is active.
+            self.heard(to);
+        }
+        self.raft.report_snapshot(to, outcome);
         self.run_until_idle(machine, out);
     }
 
@@ -499,22 +439,17 @@ impl<M: StateMachine> RaftLog<M> {
 
     /// Returns the current term.
     pub fn term(&self) -> u64 {
-        self.raft.raft.term
+        self.raft.term()
     }
 
     /// Returns the leader, if it is known.
     pub fn leader(&self) -> Option<NodeId> {
-        NodeId::from_u64(self.raft.raft.leader_id)
+        self.raft.leader()
     }
 
     /// Returns the role of this node.
     pub fn role(&self) -> Role {
-        match self.raft.raft.state {
-            StateRole::Leader => Role::Leader,
-            StateRole::Candidate | StateRole::PreCandidate => Role::Candidate,
-            StateRole::Follower if self.raft.raft.promotable() => Role::Follower,
-            StateRole::Follower => Role::Learner,
-        }
+        self.raft.role()
     }
 
     /// Returns the members at the last applied index.
@@ -543,9 +478,9 @@ impl<M: StateMachine> RaftLog<M> {
             role: self.role(),
             term: self.term(),
             leader: self.leader(),
-            committed: self.raft.raft.raft_log.committed,
+            committed: self.raft.committed_index(),
             applied: self.applied,
-            last: self.raft.raft.raft_log.last_index(),
+            last: self.raft.last_index(),
             members,
             is_joint: self.membership.is_joint(),
         }
@@ -553,7 +488,7 @@ impl<M: StateMachine> RaftLog<M> {
 
     fn member_status(&self, id: NodeId) -> MemberStatus {
         let is_leader = self.role() == Role::Leader;
-        let progress = self.raft.raft.prs().get(id.get());
+        let progress = self.raft.progress(id);
         MemberStatus {
             id,
             is_voter: self.membership.is_voter(id),

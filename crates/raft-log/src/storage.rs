@@ -1,5 +1,6 @@
 //! The in-memory log that raft-rs reads from.
 
+use crate::id::NodeId;
 use crate::limits::ENTRY_OVERHEAD_SIZE_BYTES;
 use raft::eraftpb::{ConfState, Entry, HardState, Snapshot};
 use raft::{GetEntriesContext, RaftState, Storage, StorageError};
@@ -16,7 +17,7 @@ pub(crate) struct Log {
     size_bytes: usize,
     initial: RaftState,
     /// Peers that raft-rs could not send a snapshot to, because there was none.
-    snapshot_requests: RefCell<Vec<u64>>,
+    snapshot_requests: RefCell<Vec<NodeId>>,
     /// The snapshot to give to raft-rs. Set only while raft-rs creates the messages that carry it.
     snapshot: Option<Snapshot>,
 }
@@ -99,7 +100,7 @@ impl Log {
     }
 
     /// Returns the peers that need a snapshot, and clears the list.
-    pub(crate) fn take_snapshot_requests(&mut self) -> Vec<u64> {
+    pub(crate) fn take_snapshot_requests(&mut self) -> Vec<NodeId> {
         std::mem::take(self.snapshot_requests.get_mut())
     }
 
@@ -169,7 +170,9 @@ impl Storage for Log {
             }
             _ => {
                 let mut requests = self.snapshot_requests.borrow_mut();
-                if !requests.contains(&to) {
+                if let Some(to) = NodeId::from_u64(to)
+                    && !requests.contains(&to)
+                {
                     requests.push(to);
                 }
                 Err(StorageError::SnapshotTemporarilyUnavailable.into())

@@ -9,13 +9,12 @@ use crate::message::SnapshotMeta;
 use std::collections::BTreeSet;
 
 /// Tracks the snapshot that a leader is making, and the peers that are catching up from a snapshot.
-/// Peers are identified by their raw raft-rs ids.
 #[derive(Debug, Default)]
 pub(crate) struct SnapshotTransfers {
     /// The snapshot that is being made, and the peers that it will be sent to.
-    in_progress: Option<(SnapshotMeta, Vec<u64>)>,
+    in_progress: Option<(SnapshotMeta, Vec<NodeId>)>,
     /// The peers for which a snapshot was started, and which haven't caught up yet.
-    catching_up: BTreeSet<u64>,
+    catching_up: BTreeSet<NodeId>,
     sent_membership: Membership,
     sent_size_bytes: usize,
 }
@@ -30,19 +29,18 @@ impl SnapshotTransfers {
         self.in_progress.as_ref().map(|(meta, _)| meta.index)
     }
 
-    pub(crate) fn begin(&mut self, meta: SnapshotMeta, receivers: Vec<u64>) {
+    pub(crate) fn begin(&mut self, meta: SnapshotMeta, receivers: Vec<NodeId>) {
         self.catching_up.extend(&receivers);
         self.in_progress = Some((meta, receivers));
     }
 
     /// Adds more receivers to the snapshot that is being made.
-    pub(crate) fn add_receivers(&mut self, mut peers: Vec<u64>) {
+    pub(crate) fn add_receivers(&mut self, mut peers: Vec<NodeId>) {
         let Some((meta, receivers)) = &mut self.in_progress else { return };
         // A node that joined after the snapshot began isn't in the snapshot's membership, and so
         // can't install it. raft-rs will request a new snapshot after that node's next heartbeat
         // reply.
-        let is_in = |id: u64| NodeId::from_u64(id).is_some_and(|id| meta.membership.contains(id));
-        peers.retain(|id| is_in(*id) && !receivers.contains(id));
+        peers.retain(|id| meta.membership.contains(*id) && !receivers.contains(id));
         self.catching_up.extend(&peers);
         receivers.extend(peers);
     }
@@ -54,7 +52,7 @@ impl SnapshotTransfers {
 
     /// Records that the snapshot is complete and about to be sent. Returns its metadata and
     /// receivers.
-    pub(crate) fn finish(&mut self, size_bytes: usize) -> Option<(SnapshotMeta, Vec<u64>)> {
+    pub(crate) fn finish(&mut self, size_bytes: usize) -> Option<(SnapshotMeta, Vec<NodeId>)> {
         let (meta, receivers) = self.in_progress.take()?;
         self.sent_membership = meta.membership.clone();
         self.sent_size_bytes = size_bytes;
@@ -73,7 +71,7 @@ impl SnapshotTransfers {
 
     /// Retains the catching-up peers for which `keeps` returns `true`. Its arguments are the peer's
     /// id, and whether the peer is waiting for the snapshot that is being made.
-    pub(crate) fn retain_catching_up(&mut self, keeps: impl Fn(u64, bool) -> bool) {
+    pub(crate) fn retain_catching_up(&mut self, keeps: impl Fn(NodeId, bool) -> bool) {
         let waiting = self.in_progress.as_ref().map_or(&[][..], |(_, receivers)| receivers);
         self.catching_up.retain(|id| keeps(*id, waiting.contains(id)));
     }

@@ -29,15 +29,15 @@ pub(super) const OF_DISKS: &[Mutant] = &[
         name: "vote-not-written",
         package: LOG,
         file: "node/disk.rs",
-        right: "NodeId::from_u64(raft.vote)",
+        right: "NodeId::from_u64(self.raft.hard_state().vote)",
         wrong: "None",
     },
     Mutant {
         name: "commit-index-not-written",
         package: LOG,
         file: "node/disk.rs",
-        right: "commit: «raft.raft_log.committed»",
-        wrong: "self.raft.store().first() - 1",
+        right: "commit: «self.raft.committed_index()»",
+        wrong: "self.raft.log().first() - 1",
     },
     Mutant {
         name: "change-of-members-not-synced",
@@ -50,7 +50,7 @@ pub(super) const OF_DISKS: &[Mutant] = &[
         name: "snapshot-applied-before-it-is-durable",
         package: LOG,
         file: "node/disk.rs",
-        right: "if «!self.is_installing()» {\n            self.raft.advance_apply",
+        right: "if «!self.is_installing()» {\n            self.raft.report_applied",
         wrong: "true",
     },
     Mutant {

@@ -277,7 +277,7 @@ pub(super) const OF_CLUSTER: &[Mutant] = &[
         name: "learner-names-a-dead-leader",
         package: LOG,
         file: "election.rs",
-        right: "node.raft.election_elapsed > ELECTION_TICKS_MAX",
+        right: "node.election_elapsed_ticks() > ELECTION_TICKS_MAX",
         wrong: "false",
     },
     // Wrong values

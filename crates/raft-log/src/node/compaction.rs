@@ -1,12 +1,12 @@
 //! Log compaction: which entries a node keeps for its peers.
 
 use super::{RaftLog, Role};
+use crate::consensus::{Flow, Progress};
 use crate::id::NodeId;
 use crate::limits::{
     DROPPED_ENTRIES_MAX, ENTRY_SIZE_BYTES_MAX, LOG_KEPT_SIZE_BYTES, LOG_SIZE_BYTES_MAX,
 };
 use crate::machine::StateMachine;
-use raft::{Progress, ProgressState};
 
 /// After a snapshot, a peer counts as caught up once it is at most this many entries behind. Even
 /// at their maximum size, these entries fit within the log's normal size limit.
@@ -17,7 +17,7 @@ const _: () =
 impl<M: StateMachine> RaftLog<M> {
     /// Drops old applied entries, keeping those that peers need as far as the size limit allows.
     pub(super) fn compact(&mut self) {
-        if self.raft.store().size_bytes() <= LOG_KEPT_SIZE_BYTES {
+        if self.raft.log().size_bytes() <= LOG_KEPT_SIZE_BYTES {
             return;
         }
 
@@ -26,7 +26,7 @@ impl<M: StateMachine> RaftLog<M> {
         let needed = self.needed_index().min(self.snapshots.index().unwrap_or(u64::MAX));
         let applied = self.applied.min(self.durability.pinned().unwrap_or(u64::MAX));
 
-        let log = self.raft.mut_store();
+        let log = self.raft.log_mut();
         for _ in 0..DROPPED_ENTRIES_MAX {
             let first = log.first();
             let size = log.size_bytes();
@@ -46,17 +46,15 @@ impl<M: StateMachine> RaftLog<M> {
         }
 
         let is_leader = self.role() == Role::Leader;
-        let last = self.raft.raft.raft_log.last_index();
+        let last = self.raft.last_index();
         let mut snapshots = std::mem::take(&mut self.snapshots);
         snapshots.retain_catching_up(|id, is_waiting| {
-            let is_behind = |progress: &Progress| {
+            let is_behind = |progress: Progress| {
                 is_waiting
-                    || progress.state != ProgressState::Replicate
+                    || progress.flow != Flow::Replicate
                     || progress.matched + CAUGHT_UP_LAG_ENTRIES_MAX < last
             };
-            is_leader
-                && self.keeps_log_for(id)
-                && self.raft.raft.prs().get(id).is_some_and(is_behind)
+            is_leader && self.keeps_log_for(id) && self.raft.progress(id).is_some_and(is_behind)
         });
         self.snapshots = snapshots;
     }
@@ -67,14 +65,14 @@ impl<M: StateMachine> RaftLog<M> {
         if self.role() != Role::Leader {
             return if self.unneeded == 0 { u64::MAX } else { self.unneeded };
         }
-        let of = |(id, progress): (&u64, &Progress)| {
-            let at = match progress.state {
-                ProgressState::Snapshot => progress.pending_snapshot,
-                ProgressState::Probe | ProgressState::Replicate => progress.matched,
+        let of = |(id, progress): (NodeId, Progress)| {
+            let at = match progress.flow {
+                Flow::Snapshot { index } => index,
+                Flow::Probe | Flow::Replicate => progress.matched,
             };
-            (*id != self.id.get() && self.keeps_log_for(*id)).then_some(at)
+            (id != self.id && self.keeps_log_for(id)).then_some(at)
         };
-        self.raft.raft.prs().iter().filter_map(of).min().unwrap_or(u64::MAX)
+        self.raft.all_progress().filter_map(of).min().unwrap_or(u64::MAX)
     }
 
     /// Whether to keep the entries that a peer is missing. They are kept for an active peer, for a
@@ -82,13 +80,10 @@ impl<M: StateMachine> RaftLog<M> {
     ///
     /// A peer that is installing a large snapshot sends nothing for seconds, but then needs the
     /// entries after it. If the peer has died instead, the snapshot transfer will fail.
-    fn keeps_log_for(&self, id: u64) -> bool {
-        let progress = self.raft.raft.prs().get(id);
-        let may_return = |id: NodeId| {
-            self.membership.is_voter(id) && self.membership.learner_in(id.slot()).is_none()
-        };
-        progress.is_some_and(|progress| progress.state == ProgressState::Snapshot)
-            || NodeId::from_u64(id).is_some_and(|id| self.is_heard(id) || may_return(id))
+    fn keeps_log_for(&self, id: NodeId) -> bool {
+        self.raft.progress(id).is_some_and(Progress::awaits_snapshot)
+            || self.is_heard(id)
+            || self.membership.is_voter(id) && self.membership.learner_in(id.slot()).is_none()
     }
 }
 

@@ -7,7 +7,8 @@ use crate::durability::{Durability, Position, Write};
 use crate::id::NodeId;
 use crate::machine::StateMachine;
 use crate::message::SnapshotMeta;
-use raft::{ProgressState, Storage};
+use raft::Storage;
+use raft::eraftpb::HardState;
 use std::time::Duration;
 
 impl<M: StateMachine> RaftLog<M> {
@@ -18,7 +19,7 @@ impl<M: StateMachine> RaftLog<M> {
     /// never used again.
     #[must_use]
     pub fn on_disk(mut self) -> Self {
-        let raft::eraftpb::HardState { term, vote, commit, .. } = self.raft.raft.hard_state();
+        let HardState { term, vote, commit, .. } = self.raft.hard_state();
         self.durability =
             Durability::on_disk(Position { term, vote, commit, ..Default::default() });
         self
@@ -44,13 +45,12 @@ impl<M: StateMachine> RaftLog<M> {
     }
 
     fn write_from(&self, first_index: u64) -> Write {
-        let raft = &self.raft.raft;
-        let entries = self.raft.store().entries_from(first_index).cloned();
+        let entries = self.raft.log().entries_from(first_index).cloned();
         let convert = |entry| convert::entry_from_raft(entry).expect("checked when it was added");
         Write {
-            term: raft.term,
-            vote: NodeId::from_u64(raft.vote),
-            commit: raft.raft_log.committed,
+            term: self.term(),
+            vote: NodeId::from_u64(self.raft.hard_state().vote),
+            commit: self.raft.committed_index(),
             entries: entries.map(convert).collect(),
         }
     }
@@ -58,7 +58,7 @@ impl<M: StateMachine> RaftLog<M> {
     /// Reports that the last write is durable.
     pub fn written(&mut self, machine: &mut M, out: &mut Output) {
         self.durability.finish(&mut out.messages);
-        self.raft.on_persist_ready(self.durability.persisted_ready());
+        self.raft.report_persisted(self.durability.persisted_ready());
         self.advance_apply();
         self.run_until_idle(machine, out);
     }
@@ -66,7 +66,7 @@ impl<M: StateMachine> RaftLog<M> {
     /// Whether every entry is on disk. While this is `false`, the caller should batch its
     /// proposals, since they would have to wait for the next write anyway.
     pub fn is_written(&self) -> bool {
-        self.raft.raft.raft_log.persisted >= self.raft.store().last()
+        self.raft.persisted_index() >= self.raft.log().last()
     }
 
     /// Whether an applied membership change isn't yet recorded as committed on disk, so that the
@@ -87,10 +87,9 @@ impl<M: StateMachine> RaftLog<M> {
 
     /// Whether a snapshot for a peer is being made or sent, and so takes memory.
     pub fn has_snapshot_for_peer(&self) -> bool {
-        let mut peers = self.raft.raft.prs().iter();
+        let mut peers = self.raft.all_progress();
         self.is_making_snapshot()
-            || self.role() == Role::Leader
-                && peers.any(|(_, progress)| progress.state == ProgressState::Snapshot)
+            || self.role() == Role::Leader && peers.any(|(_, progress)| progress.awaits_snapshot())
     }
 
     /// Pins the applied index so that the caller can write a snapshot to disk, and returns that
@@ -107,19 +106,19 @@ impl<M: StateMachine> RaftLog<M> {
     }
 
     pub(super) fn applied_meta(&self) -> SnapshotMeta {
-        let term = self.raft.store().term(self.applied).expect("the term of the applied index");
+        let term = self.raft.log().term(self.applied).expect("the term of the applied index");
         SnapshotMeta { index: self.applied, term, membership: self.membership.clone() }
     }
 
     /// Whether the last installed snapshot is not on disk yet. In that state, raft-rs panics if it
     /// is told that the snapshot is applied, or if it starts an election.
     pub(super) fn is_installing(&self) -> bool {
-        self.raft.raft.raft_log.persisted < self.applied
+        self.raft.persisted_index() < self.applied
     }
 
     pub(super) fn advance_apply(&mut self) {
         if !self.is_installing() {
-            self.raft.advance_apply();
+            self.raft.report_applied();
         }
     }
 
@@ -132,10 +131,9 @@ impl<M: StateMachine> RaftLog<M> {
     /// Returns whether this node is a leader whose disk has lagged behind a follower for too long,
     /// which keeps clients waiting. Call this once per tick.
     pub(super) fn disk_lags(&mut self) -> bool {
-        let raft = &self.raft.raft;
-        let is_ahead = |id: &NodeId| {
-            raft.prs().get(id.get()).is_some_and(|peer| peer.matched > raft.raft_log.persisted)
-        };
+        let persisted = self.raft.persisted_index();
+        let is_ahead =
+            |id: &NodeId| self.raft.progress(*id).is_some_and(|peer| peer.matched > persisted);
         let is_follower_ahead =
             self.role() == Role::Leader && self.membership.voters.iter().any(is_ahead);
         self.durability.lags(is_follower_ahead)

@@ -3,14 +3,13 @@
 use super::{Event, Output, RaftLog, Role};
 use crate::convert;
 use crate::durability::Position;
-use crate::id::{NodeId, ProposalId};
+use crate::id::ProposalId;
 use crate::machine::{Applied, StateMachine};
 use crate::membership::{Membership, MembershipChange};
 use crate::message::Body;
 use crate::storage;
 use bytes::Bytes;
 use raft::eraftpb::{Entry, HardState};
-use raft::{INVALID_ID, ProgressState};
 
 /// A learner is ready to replace a voter if it lacks at most this many entries.
 const PROMOTION_LAG_ENTRIES_MAX: u64 = 256;
@@ -39,9 +38,7 @@ impl<M: StateMachine> RaftLog<M> {
     /// Applying an entry may remove this leader from the cluster, which makes it step down. That
     /// must not happen while a `Ready` is outstanding, so the `Ready` is advanced first.
     fn handle_ready(&mut self, machine: &mut M, out: &mut Output) {
-        // Take the messages directly, so that they don't need a `Ready`. raft-rs keeps a record of
-        // each `Ready` until it is persisted, so heartbeats would fill memory while the disk hangs.
-        let messages = std::mem::take(&mut self.raft.raft.msgs);
+        let messages = self.raft.take_messages();
         let committed = if self.raft.has_ready() { self.store(machine, out) } else { Vec::new() };
         self.send(messages, out);
         for entry in &committed {
@@ -49,8 +46,7 @@ impl<M: StateMachine> RaftLog<M> {
         }
         self.advance_apply();
         if self.role() == Role::Leader && !self.membership.contains(self.id) {
-            let term = self.term();
-            self.raft.raft.become_follower(term, INVALID_ID);
+            self.raft.step_down();
         }
     }
 
@@ -62,7 +58,7 @@ impl<M: StateMachine> RaftLog<M> {
         }
 
         let entries = ready.take_entries();
-        let HardState { term, vote, commit, .. } = self.raft.raft.hard_state();
+        let HardState { term, vote, commit, .. } = self.raft.hard_state();
         let size_bytes: usize = entries.iter().map(storage::size_bytes).sum();
         let appended_size_bytes = self.durability.latest().appended_size_bytes + size_bytes as u64;
         let latest = Position { ready: ready.number(), term, vote, commit, appended_size_bytes };
@@ -72,10 +68,10 @@ impl<M: StateMachine> RaftLog<M> {
             self.durability.skip();
         }
 
-        self.raft.mut_store().append(entries);
+        self.raft.log_mut().append(entries);
         let committed = ready.take_committed_entries();
-        self.raft.advance_append_async(ready);
-        self.raft.on_persist_ready(self.durability.persisted_ready());
+        self.raft.report_stored(ready);
+        self.raft.report_persisted(self.durability.persisted_ready());
         committed
     }
 
@@ -101,7 +97,7 @@ impl<M: StateMachine> RaftLog<M> {
         let (meta, image) = self.image.take().expect("raft-rs restores what was just stepped");
         machine.install(image);
         self.snapshots.cancel();
-        self.raft.mut_store().reset(meta.index, meta.term);
+        self.raft.log_mut().reset(meta.index, meta.term);
         self.applied = meta.index;
         if self.durability.is_on() {
             self.durability.pin(meta.index);
@@ -146,9 +142,7 @@ impl<M: StateMachine> RaftLog<M> {
     ) {
         let refused = match self.membership.after(change) {
             Ok(after) => {
-                self.raft
-                    .apply_conf_change(&convert::conf_change(change))
-                    .expect("raft-rs allows what Membership::after allows");
+                self.raft.apply_change(change);
                 self.set_membership(after, out);
                 None
             }
@@ -159,7 +153,7 @@ impl<M: StateMachine> RaftLog<M> {
 
     /// Starts a snapshot for peers whose next entries are no longer in the log.
     fn begin_snapshot(&mut self, machine: &mut M) {
-        let peers = self.raft.mut_store().take_snapshot_requests();
+        let peers = self.raft.log_mut().take_snapshot_requests();
         // Dropping the snapshot requests is safe: raft-rs repeats them after the next heartbeat
         // reply.
         if peers.is_empty() || self.role() != Role::Leader || self.durability.pinned().is_some() {
@@ -187,17 +181,15 @@ impl<M: StateMachine> RaftLog<M> {
         }
 
         let Some((meta, receivers)) = self.snapshots.finish(data.len()) else { return };
-        self.raft.mut_store().set_snapshot(Some(convert::snapshot(&meta, data)));
+        self.raft.log_mut().set_snapshot(Some(convert::snapshot(&meta, data)));
         for id in receivers {
-            let is_heard = NodeId::from_u64(id).is_some_and(|id| self.is_heard(id));
-            if let Some(progress) = self.raft.raft.mut_prs().get_mut(id) {
-                // raft-rs resets this flag at every election timeout and sends no snapshot without
-                // it, not even to a peer that replied just before.
-                progress.recent_active |= is_heard;
-                self.raft.raft.send_append(id);
+            // raft-rs may have just forgotten that the peer is active, and would send it nothing.
+            if self.is_heard(id) {
+                self.raft.mark_active(id);
             }
+            self.raft.send_append(id);
         }
-        self.raft.mut_store().set_snapshot(None);
+        self.raft.log_mut().set_snapshot(None);
     }
 
     /// Proposes to leave the joint membership, and returns whether it did. Any leader among the new
@@ -215,13 +207,13 @@ impl<M: StateMachine> RaftLog<M> {
             return;
         }
 
-        let last = self.raft.raft.raft_log.last_index();
+        let last = self.raft.last_index();
         let ready = self.membership.learners.iter().copied().find(|id| {
             self.is_heard(*id)
-                && self.raft.raft.prs().get(id.get()).is_some_and(|progress| {
+                && self.raft.progress(*id).is_some_and(|progress| {
                     // If the log is short, even a learner with no entries would pass the lag check.
                     progress.matched > 0
-                        && progress.state != ProgressState::Snapshot
+                        && !progress.awaits_snapshot()
                         && progress.matched + PROMOTION_LAG_ENTRIES_MAX >= last
                 })
         });

@@ -92,7 +92,7 @@ impl Cluster {
     }
 
     fn log_size_bytes(&self) -> usize {
-        self.leader().raft.store().size_bytes()
+        self.leader().log_size_bytes()
     }
 
     /// Calls a node and delivers the resulting messages.
@@ -324,7 +324,7 @@ fn the_next_leader_has_the_entries_that_another_node_lacks() {
     cluster.propose(2 * LOG_KEPT_SIZE_BYTES / ENTRY_SIZE_BYTES_MAX);
     cluster.tick_all(2 * HEARD_TICKS_MAX);
     cluster.propose(LOG_KEPT_SIZE_BYTES / ENTRY_SIZE_BYTES_MAX);
-    let size = |cluster: &Cluster| cluster.nodes[&heir].0.raft.store().size_bytes();
+    let size = |cluster: &Cluster| cluster.nodes[&heir].0.log_size_bytes();
     assert!(size(&cluster) > 2 * LOG_KEPT_SIZE_BYTES, "{}", size(&cluster));
     cluster.nodes.remove(&leader_id());
     cluster.waiting.clear();
