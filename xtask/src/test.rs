@@ -5,10 +5,11 @@
 use crate::TaskResult;
 use crate::process::run_cargo;
 
-/// The packages that test, measure and pack the product, and the web example.
+/// The packages that build, test, measure and pack the product, and the web example.
 /// `ticketing-table-bench` has no tests.
-const TOOLS: [&str; 8] = [
+const TOOLS: [&str; 9] = [
     "--package=axum-sale",
+    "--package=protobuf-build",
     "--package=ticketing-benches",
     "--package=ticketing-chaos",
     "--package=ticketing-conformance",
