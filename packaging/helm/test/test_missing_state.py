@@ -94,7 +94,8 @@ def test_the_chart_refuses_an_empty_volume_and_can_wait_instead(kubelet):
 
     miss_two_mounts(kubelet)
     replace_volume(kubelet)
-    assert not kubelet.objects("statefulsets")["ticketing"]["status"].get("readyReplicas")
+    with pytest.raises(CommandError, match="timed out"):
+        run("kubectl rollout status statefulset/ticketing --timeout 3s")
     handbook.follow(handbook.START_WITH_WAIT)
     assert_waits(kubelet)
 
