@@ -56,10 +56,10 @@ test("systemd: the settings in the text are safe to copy", () => {
   ]);
 });
 
-for (const place of ["shell", "docker", "compose"]) {
+for (const place of Object.keys(TOKEN_FILES)) {
   test(`${place}: on a replacement machine, the runbook's edit makes the first start wait`, (t) => {
     const { paste, starts } = machine(t);
-    const edited = { parts: [{ text: results(place, 1).parts[0].text.replace("grant", "wait") }] };
+    const edited = { parts: [{ text: results(place, 1).parts[0].text.replaceAll("grant", "wait") }] };
     paste(edited);
     paste(edited);
     assert.deepEqual([...new Set(starts())], ["wait", "refuse"]);
