@@ -25,9 +25,10 @@ const WAIT_MIN: Duration = Duration::from_secs(1);
 const TOO_LATE: &str = "the lock was granted with too little of its lease left, so the command was \
                         not run; try again, or use a shorter --budget";
 const NESTED: &str = "the lock was not granted within the wait. If the `ticketing lock` around \
-                      this call has the same key, waiting longer cannot help, so let that one \
-                      run this command directly, and keep this lock if the script also runs \
-                      alone; ticketing-server locks shows who holds the key";
+                      this call has the same key, waiting longer cannot help, so move the work \
+                      into a script without a lock, call that under the outer lock, and keep this \
+                      lock for runs without the outer one; ticketing-server locks shows who holds \
+                      the key";
 
 /// The locks that were granted.
 #[derive(Default)]
