@@ -13,4 +13,5 @@ is_complete "$root" trixie "$packages" && exit
 rm -rf --one-file-system "$root"
 # What it mounts is gone with the namespace, even if it fails.
 unshare --mount mmdebstrap --variant=apt --include="$packages" --dpkgopt=force-unsafe-io trixie "$root"
+echo '127.0.0.1 localhost' >"$root/etc/hosts"
 echo "trixie $packages" >"$root/complete"
