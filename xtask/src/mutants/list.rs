@@ -280,6 +280,13 @@ pub(super) const OF_CLUSTER: &[Mutant] = &[
         right: "node.election_elapsed_ticks() > ELECTION_TICKS_MAX",
         wrong: "false",
     },
+    Mutant {
+        name: "full-table-waits-for-old-leases",
+        package: ENGINE,
+        file: "cluster/log/replica.rs",
+        right: "OldLeases::of(&self.table, self.now).is_some()",
+        wrong: "self.table.refuses(0, &[OLD_LEASES_KEY])",
+    },
     // Wrong values
     Mutant {
         name: "wrong-value-ignored",

@@ -1,14 +1,16 @@
-//! Nodes with different amounts of memory.
+//! Nodes with different amounts of memory, and lock tables that are full.
 
 use super::orphans::started;
 use crate::cluster::node::view;
 use crate::cluster::simulation::world::Simulation;
+use crate::cluster::simulation::world::caller::release;
 use crate::limits::KEY_MEMORY_SIZE_BYTES;
 use crate::requests::locks::Locks;
+use ticketing_lock_core::{Command, TableLimits};
 use ticketing_raft_log::limits::LOG_SIZE_BYTES_MAX;
 use ticketing_test_models::network::LinkState;
 use ticketing_wire_codec::limits::REQUEST_SIZE_BYTES_MAX;
-use ticketing_wire_codec::{RequestId, encode_acquire, encode_acquire_set};
+use ticketing_wire_codec::{RequestId, Token, encode_acquire, encode_acquire_set};
 
 /// Time for every node to report its memory.
 const REPORT_MICROSECONDS: u64 = 1_000_000;
@@ -151,4 +153,42 @@ fn keys_that_a_follower_has_not_applied_yet_count_against_its_memory() {
     let process = simulation.slots[usize::from(small)].as_ref().expect("lives");
     let count = process.view().replica.table().key_count();
     assert!((SMALL_KEY_COUNT / 2..=SMALL_KEY_COUNT).contains(&count), "{count}");
+}
+
+/// Lowers the limit to one key and acquires that key. Returns its token.
+fn fill_table(simulation: &mut Simulation) -> Token {
+    let leader = simulation.leader().expect("a leader");
+    let process = simulation.slots[usize::from(leader)].as_mut().expect("leads");
+    let limits = TableLimits { key_count_max: 1, waiters_per_key_max: 1 };
+    view::enqueue(&mut process.engine.locks, Command::Configure { limits });
+    simulation.try_key().expect("it is free")
+}
+
+#[test]
+fn a_node_that_has_joined_with_a_full_table_serves_as_the_leader() {
+    let mut simulation = Simulation::idle_with_directories(1, 3);
+    let token = fill_table(&mut simulation);
+    let slot = (simulation.leader().expect("a leader") + 1) % 3;
+    simulation.lose_directory(slot);
+    simulation.crash(slot);
+    simulation.run(5_000_000);
+    assert_eq!(simulation.generation(slot), Some(2));
+
+    // With the third node paused, the new member is the only successor.
+    let leader = simulation.leader().expect("a leader");
+    simulation.pause_for(3 - leader - slot, 300_000);
+    simulation.run(250_000);
+    assert_eq!(simulation.transfer_leadership(leader), Some(slot));
+    simulation.run(REPORT_MICROSECONDS);
+    assert_eq!(simulation.leader(), Some(slot));
+    simulation.confirm(&release(1, token));
+}
+
+#[test]
+fn a_single_server_that_has_stopped_with_a_full_table_serves_again() {
+    let mut simulation = Simulation::idle_single(1);
+    let token = fill_table(&mut simulation);
+    simulation.stop(0);
+    simulation.run(5_000_000);
+    simulation.confirm(&release(1, token));
 }
