@@ -445,3 +445,24 @@ impl Journal {
         self.recent_syncs.add(time, now);
     }
 }
+
+#[cfg(test)]
+impl Journal {
+    /// Panics if the state is inconsistent. `member` is `None` if the process has no log to keep.
+    pub(crate) fn check_invariants(&self, member: Option<&Member>) {
+        let has_checkpoint = !matches!(self.checkpoint, Checkpoint::None);
+        let has_log = self.can_append || self.is_log_full || self.is_log_starting || has_checkpoint;
+        assert!(self.member.is_some() || !has_log, "an abandoned log is still written");
+        assert!(self.pending_marker.is_none() || self.is_silent(), "messages overtake the marker");
+        let is_idle = matches!(self.disk, Disk::Idle);
+        assert!(is_idle || self.unanswered_since.is_some(), "a hanging disk would go unnoticed");
+
+        if let Some(Member { log, replica, epoch, .. }) = member {
+            let saved = self.member.map(|saved| (saved.group, saved.node));
+            assert_eq!(saved, Some((epoch.group(), log.id())), "the disk has another member");
+            if let Checkpoint::Exporting(_) = self.checkpoint {
+                assert!(replica.table().has_snapshot_in_progress(), "an export has lost its table");
+            }
+        }
+    }
+}

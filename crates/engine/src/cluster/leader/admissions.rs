@@ -65,6 +65,15 @@ impl Admissions {
         self.admitted.retain(|_, node| *node != learner);
     }
 
+    /// Checks that no id was given to two processes, which could then vote twice.
+    #[cfg(test)]
+    pub(super) fn check_invariants(&self) {
+        for node in self.admitted.values() {
+            let count = self.admitted.values().filter(|other| *other == node).count();
+            assert_eq!(count, 1, "several processes are admitted as {node}");
+        }
+    }
+
     #[cfg(test)]
     pub(crate) fn proposed(&self) -> impl Iterator<Item = (u8, Incarnation)> {
         self.proposed.values().copied()

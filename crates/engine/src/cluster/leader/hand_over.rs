@@ -145,3 +145,18 @@ impl HandOver {
         }
     }
 }
+
+#[cfg(test)]
+impl HandOver {
+    pub(crate) fn check_invariants(&self, sessions: &Sessions) {
+        let has_begun = !matches!(self.stage, Stage::Inactive | Stage::Following);
+        assert!(has_begun || !self.is_stepping_down, "a step-down is at {:?}", self.stage);
+
+        // A stopping follower may still have the waiters of a step-down that has just ended.
+        let is_active = self.stage != Stage::Inactive;
+        assert!(is_active || self.waiters.is_empty(), "removed waiters get no redirect");
+        for session in self.waiters.keys() {
+            assert!(sessions.is_open(*session), "a redirect is kept for the closed {session:?}");
+        }
+    }
+}

@@ -150,20 +150,69 @@ impl Leadership {
     }
 }
 
+#[cfg(test)]
+impl Leadership {
+    /// Panics unless the requests, the entries and the lock table agree with each other.
+    pub(crate) fn check_invariants(
+        &self,
+        replica: &crate::cluster::log::replica::Replica,
+        sessions: &Sessions,
+    ) {
+        self.proposals.check_invariants();
+        self.unanswered.check_invariants(sessions);
+        self.admissions.check_invariants();
+
+        // The entries also contain the leader's own commands, which have no request.
+        let mut requests = self.unanswered.undecided().peekable();
+        let mut key_count = 0;
+        for entry in self.proposals.undecided().chain(self.proposals.unproposed()) {
+            let mut operations = Operations::new(entry);
+            while let Some(operation) = operations.next() {
+                let next = request_of(&operation).and_then(|own| requests.next_if_eq(&own));
+                if let (Some(_), Operation::Command(Command::Acquire { keys, .. })) =
+                    (next, operation)
+                {
+                    key_count += keys.len();
+                }
+            }
+        }
+        assert_eq!(requests.next(), None, "a request is in no entry, or out of order");
+        assert_eq!(replica.undecided_key_count(), key_count, "the keys of undecided acquires");
+
+        let (waiter_count, queued_count) =
+            (replica.table().waiter_count(), self.unanswered.queued_count());
+        assert!(queued_count <= waiter_count, "a queued request has no waiter");
+        if self.proposals.count() == 0 {
+            assert_eq!(queued_count, waiter_count, "a waiter has no client");
+            // An orphan without a token may have to wait until all members know withdrawals.
+            let kept = replica.orphans().iter().find(|orphan| orphan.token > 0);
+            assert_eq!(kept, None, "an orphaned lock isn't revoked");
+        }
+        if !self.has_applied_own_entry {
+            assert!(self.unanswered.is_empty(), "a request was admitted before the first entry");
+        }
+    }
+}
+
 /// Visits the owner and the kind of every request in an entry.
 fn each_owner(entry: &[u8], mut visit: impl FnMut(Owner, Kind)) {
     let mut operations = Operations::new(entry);
     while let Some(operation) = operations.next() {
-        match operation {
-            Operation::Command(Command::Acquire { owner, .. }) => visit(owner, Kind::Acquire),
-            Operation::Command(
-                Command::Release { owner, .. }
-                | Command::Renew { owner, .. }
-                | Command::Withdraw { owner, .. },
-            ) => {
-                visit(owner, Kind::Other);
-            }
-            _ => {}
+        if let Some((owner, kind)) = request_of(&operation) {
+            visit(owner, kind);
         }
+    }
+}
+
+/// The owner and the kind of an operation, if it is one that a client can ask for.
+const fn request_of(operation: &Operation<'_>) -> Option<(Owner, Kind)> {
+    match *operation {
+        Operation::Command(Command::Acquire { owner, .. }) => Some((owner, Kind::Acquire)),
+        Operation::Command(
+            Command::Release { owner, .. }
+            | Command::Renew { owner, .. }
+            | Command::Withdraw { owner, .. },
+        ) => Some((owner, Kind::Other)),
+        _ => None,
     }
 }

@@ -155,15 +155,47 @@ impl Unanswered {
         }
         remaining
     }
+}
 
-    #[cfg(test)]
+#[cfg(test)]
+impl Unanswered {
     pub(crate) fn is_empty(&self) -> bool {
         self.queued.0.is_empty() && self.counts.iter().all(|counts| counts.undecided == [0; 2])
     }
 
-    #[cfg(test)]
     pub(crate) fn queued_count(&self) -> usize {
         self.queued.0.values().sum::<u32>() as usize
+    }
+
+    /// The requests whose entries haven't been applied yet, oldest first.
+    pub(crate) fn undecided(&self) -> impl ExactSizeIterator<Item = (Owner, Kind)> {
+        self.undecided.iter().map(|request| (request.owner, request.kind))
+    }
+
+    /// Checks that the counts here and in the sessions match the requests, and that every reply
+    /// that is owed has an open session to go to.
+    pub(super) fn check_invariants(&self, sessions: &Sessions) {
+        let mut undecided = vec![[0; 2]; self.counts.len()];
+        for Request { owner, kind, generation } in &self.undecided {
+            let index = owner.session.index() as usize;
+            if self.counts[index].generation == *generation {
+                assert!(sessions.is_open(owner.session), "{owner:?} has no session");
+                undecided[index][*kind as usize] += 1;
+            }
+        }
+        let counted = self.counts.iter().map(|counts| &counts.undecided);
+        assert!(counted.eq(&undecided), "the counts of undecided requests");
+
+        let mut waiting = undecided;
+        for ((session, _), count) in &self.queued.0 {
+            assert!(sessions.is_open(*session), "a waiter of the closed {session:?}");
+            waiting[session.index() as usize][Kind::Acquire as usize] += count;
+        }
+        for (session, count) in sessions.waiting_counts() {
+            let own = waiting.get(session.index() as usize);
+            let expected = own.map_or(0, |counts| counts[Kind::Acquire as usize]);
+            assert_eq!(count, expected, "the waiting acquires of {session:?}");
+        }
     }
 }
 

@@ -99,6 +99,13 @@ impl Member {
         self.out.installed.take()
     }
 
+    /// Whether the node has taken everything that applied entries and changes of role have
+    /// produced. Messages don't count, because sending them later is safe.
+    #[cfg(test)]
+    pub(crate) fn is_output_handled(&self) -> bool {
+        self.out.events.is_empty() && self.out.installed.is_none() && !self.replica.has_output()
+    }
+
     pub(crate) fn take_events(&mut self) -> Vec<Event> {
         std::mem::take(&mut self.out.events)
     }

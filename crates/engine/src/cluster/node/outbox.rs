@@ -27,6 +27,11 @@ impl Outbox {
         self.frames[usize::from(slot)] = is_open.then(Frames::default);
     }
 
+    #[cfg(test)]
+    pub(super) fn has_link(&self, slot: u8) -> bool {
+        self.frames[usize::from(slot)].is_some()
+    }
+
     /// Queues a message. While the queue `is_held` back, it drops messages beyond a size limit.
     pub(super) fn send(&mut self, slot: u8, message: PeerMessage, is_held: bool) {
         if is_held && self.size_bytes(slot) >= HELD_FRAMES_SIZE_BYTES_MAX {

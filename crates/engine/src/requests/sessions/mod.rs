@@ -430,6 +430,20 @@ impl Sessions {
         self.all().filter(|state| state.is_open).map(|state| state.id).collect()
     }
 
+    /// The stalled sessions that won't get another turn unless the locks wake them.
+    #[cfg(test)]
+    pub(crate) fn asleep(&self) -> impl Iterator<Item = SessionId> {
+        let is_asleep =
+            |state: &&SessionState| state.is_stalled && !state.is_woken && state.ending.is_none();
+        self.all().filter(is_asleep).map(|state| state.id)
+    }
+
+    /// Each open session, with the number of its acquires that are waiting for a reply.
+    #[cfg(test)]
+    pub(crate) fn waiting_counts(&self) -> impl Iterator<Item = (SessionId, u32)> {
+        self.all().filter(|state| state.is_open).map(|state| (state.id, state.in_flight_count))
+    }
+
     /// The sessions whose replies are still being written to the socket.
     pub(crate) fn unread(&self) -> Vec<SessionId> {
         let is_unread = |state: &&SessionState| {

@@ -2,6 +2,7 @@
 
 use super::directories::Writer;
 use super::event::Event;
+use crate::cluster::leader::leadership::Leadership;
 use crate::cluster::membership::member::Member;
 use crate::cluster::node::Node;
 use crate::cluster::node::view::{View, ViewMut, view, view_mut};
@@ -10,6 +11,12 @@ use crate::peer::ids::Incarnation;
 use crate::requests::Engine;
 use std::collections::BTreeMap;
 use ticketing_lock_core::{Instant, SessionId};
+
+/// A node is checked after every call, but skips one call for this many unanswered requests. A
+/// check visits them all, so a flood would otherwise take quadratic time.
+const REQUESTS_PER_SKIPPED_CALL: usize = 16;
+/// The calls between two checks of an empty lock table. Each of its storage nodes adds one more.
+const TABLE_CHECK_PAUSE_CALLS_MIN: usize = 64;
 
 /// The process in a slot.
 pub(crate) struct Process {
@@ -29,6 +36,10 @@ pub(crate) struct Process {
     pub(crate) writer: Option<Writer>,
     /// The applied index and the checksum that were last compared with those of other nodes.
     pub(crate) compared: (u64, u64),
+    /// How many more calls pass before the node's invariants are checked again.
+    pub(crate) node_check_pause: usize,
+    /// How many more calls pass before the lock table's invariants are checked again.
+    pub(crate) table_check_pause: usize,
     pub(crate) stage: Option<Stage>,
     pub(crate) late_admission: Option<LateAdmission>,
     /// Requests that the network holds back until this process leads.
@@ -46,6 +57,23 @@ impl Process {
 
     pub(crate) fn member_mut(&mut self) -> &mut Member {
         self.view_mut().member.expect("is a member")
+    }
+
+    /// Checks the invariants of the node and of its lock table, if they are due.
+    pub(crate) fn check_invariants(&mut self) {
+        let Engine { locks, sessions, .. } = &self.engine;
+
+        self.node_check_pause = self.node_check_pause.checked_sub(1).unwrap_or_else(|| {
+            locks.check_invariants(sessions);
+            let unanswered = view(locks).leadership.map(Leadership::unanswered);
+            let count = unanswered.map_or(0, |own| own.undecided().len() + own.queued_count());
+            count / REQUESTS_PER_SKIPPED_CALL
+        });
+        self.table_check_pause = self.table_check_pause.checked_sub(1).unwrap_or_else(|| {
+            let table = self.engine.table();
+            table.check_invariants();
+            TABLE_CHECK_PAUSE_CALLS_MIN + table.node_count()
+        });
     }
 
     /// The time on the process's own clock.

@@ -146,6 +146,8 @@ impl Simulation {
             severed: BTreeMap::new(),
             writer,
             compared: (0, 0),
+            node_check_pause: 0,
+            table_check_pause: 0,
             stage: None,
             late_admission: None,
             late_requests: Vec::new(),
