@@ -26,6 +26,7 @@ enum Answered {
 
 impl Node {
     pub(super) fn route_answers(&mut self, sessions: &mut Sessions, now: Instant) {
+        debug_assert!(self.member.is_some(), "`handle_output` has checked it");
         let Some(member) = &mut self.member else { return };
         let mut answers = member.replica.take_answers();
         for answer in answers.drain(..) {
@@ -43,8 +44,9 @@ impl Node {
                 (Answer::Done(proposal), Some(leadership)) => {
                     leadership.entry_applied(proposal, &mut self.commits, now);
                 }
-                // The leadership has ended, so there are no proposals left to update.
-                (Answer::Done(_), None) => {}
+                (Answer::Done(_), None) => {
+                    debug_assert!(false, "answers are routed before a leadership ends");
+                }
             }
         }
         if let Some(member) = &mut self.member {
@@ -128,9 +130,10 @@ impl Node {
     }
 
     /// Marks a request as answered. Returns `false` if no reply is owed, for example because its
-    /// connection closed or this node lost the leadership.
+    /// connection has closed.
     #[cfg_attr(not(debug_assertions), inline(always))]
     fn take_request(&mut self, sessions: &mut Sessions, owner: Owner, answered: Answered) -> bool {
+        debug_assert!(self.is_leader(), "answers are routed before a leadership ends");
         let Some(leadership) = &mut self.leadership else { return false };
         let unanswered = leadership.unanswered_mut();
         let is_open = match answered {

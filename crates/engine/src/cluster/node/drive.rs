@@ -59,6 +59,7 @@ impl Node {
     }
 
     fn handle_log_events(&mut self, sessions: &mut Sessions, now: Instant) {
+        debug_assert!(self.member.is_some(), "`handle_output` has checked it");
         let Some(member) = &mut self.member else { return };
         if let Some(((meta, data), journal)) = member.take_installed().zip(self.journal.as_mut()) {
             journal.install(meta, data, now);
@@ -100,6 +101,7 @@ impl Node {
     }
 
     fn send_messages(&mut self) {
+        debug_assert!(self.member.is_some(), "`handle_output` has checked it");
         let is_held = self.is_silent();
         let Some(member) = &mut self.member else { return };
         let group = member.epoch.group();
@@ -145,6 +147,7 @@ impl Node {
     }
 
     fn become_leader(&mut self) {
+        debug_assert!(self.member.is_some(), "only a log elects a leader");
         let Some(member) = &mut self.member else { return };
         member.replica.begin_term();
         let is_new_epoch = member.replica.table().token_last() == 0;

@@ -362,6 +362,7 @@ impl Node {
     /// Revokes the lock of a request whose client will never use it. If this node isn't the leader,
     /// it asks the leader to do so.
     pub(super) fn abandon(&mut self, orphan: Orphan) {
+        debug_assert!(self.member.is_some(), "only a member has had requests");
         let Some(member) = &mut self.member else { return };
         member.replica.orphans_mut().add(orphan);
         if self.is_leader() {
