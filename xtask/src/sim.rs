@@ -49,12 +49,17 @@ pub(crate) struct Arguments {
     /// Run this many seeds, starting from 0. Fewer than the default run without optimisation.
     #[arg(long, default_value_t = SEED_COUNT)]
     count: u64,
+    /// Print how many seeds reach each marked branch of the cluster's code, and fail if none does.
+    /// The rarest branches need a few thousand seeds.
+    #[arg(long, conflicts_with = "seed")]
+    marks: bool,
 }
 
 pub(crate) fn run(arguments: &Arguments) -> TaskResult {
     let number = arguments.seed.unwrap_or(arguments.count).to_string();
     let variables: &[(&str, &str)] = match arguments.seed {
         Some(_) => &[("SEED", &number), ("TIMELINE", "1")],
+        None if arguments.marks => &[("COUNT", &number), ("MARKS", "1")],
         None => &[("COUNT", &number)],
     };
     // For few seeds, the optimised build takes longer than it saves.

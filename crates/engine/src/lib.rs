@@ -10,6 +10,7 @@ pub mod cluster;
 #[cfg(any(test, fuzzing))]
 mod fuzzing;
 pub mod limits;
+mod marks;
 #[allow(missing_docs, reason = "as for `cluster`")]
 pub mod peer;
 pub mod requests;

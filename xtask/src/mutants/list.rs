@@ -69,7 +69,7 @@ pub(super) const OF_CLUSTER: &[Mutant] = &[
         name: "incarnation-of-joiner-not-checked",
         package: ENGINE,
         file: "cluster/node/members.rs",
-        right: "if «self.peers[slot].is_linked(incarnation)»\n",
+        right: "if !«self.peers[slot].is_linked(incarnation)» {",
         wrong: "true",
     },
     Mutant {

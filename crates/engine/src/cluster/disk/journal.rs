@@ -9,6 +9,7 @@ use super::sync_times::SyncTimes;
 use crate::cluster::log::replica::Replica;
 use crate::cluster::membership::member::Member;
 use crate::limits::{DISK_LOOK_PAUSE, DISK_LOOK_PAUSE_WITH_LOCKS, DISK_RETRY_PAUSE, DISK_TIME_MAX};
+use crate::marks::mark;
 use crate::peer::version::Version;
 use crate::requests::statistics::histogram::Histogram;
 use bytes::Bytes;
@@ -131,6 +132,7 @@ impl Journal {
     /// Schedules a snapshot and a switch to the other log file. Used when a resumed member's log
     /// file is too full for the record of its restart.
     pub(super) fn begin_with_snapshot(&mut self, now: Instant) {
+        mark!(LogFileFullAtStart);
         self.can_append = false;
         self.is_log_full = true;
         self.is_log_starting = true;
@@ -372,6 +374,7 @@ impl Journal {
                 wants_snapshot
             }
             Outcome::Moved => {
+                mark!(LogFilesMoved);
                 self.postpone_checkpoint(member, Checkpoint::None);
                 self.can_append = false;
                 self.is_log_full = false;

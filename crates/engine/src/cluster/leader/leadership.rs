@@ -6,6 +6,7 @@ use super::proposals::Proposals;
 use super::unanswered::{Kind, Unanswered};
 use crate::cluster::log::batch::{Operation, Operations};
 use crate::cluster::log::orphans::Orphans;
+use crate::marks::mark;
 use crate::peer::message::Orphan;
 use crate::peer::version::Version;
 use crate::requests::replies::request_id;
@@ -127,6 +128,7 @@ impl Leadership {
         for entry in self.proposals.unproposed() {
             each_owner(entry, |owner, kind| {
                 if remaining.take(owner, kind) {
+                    mark!(UnproposedRequestRedirected);
                     let reply = Reply::Moved { request_id: request_id(owner), leader };
                     sessions.post(owner.session, reply);
                 }
@@ -138,6 +140,7 @@ impl Leadership {
         for entry in self.proposals.undecided() {
             each_owner(entry, |owner, kind| {
                 if kind == Kind::Acquire && !remaining.has_acquire(owner) {
+                    mark!(UndecidedAcquireOrphaned);
                     orphans.add(Orphan { owner, token: 0 });
                 }
             });

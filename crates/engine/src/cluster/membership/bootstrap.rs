@@ -27,6 +27,7 @@ use crate::limits::{
     BOOTSTRAP_ROUND_TIME_MAX, JOIN_REQUEST_PAUSE, LIFE_TOKEN_COUNT_MAX, PEER_STATUS_TIME_MAX,
     STATUS_PAUSE,
 };
+use crate::marks::mark;
 use crate::peer::ids::{GroupId, Incarnation};
 use crate::peer::message::{EpochRecord, EpochStart, FreshStatus, PeerMessage, PeerStatus};
 use ticketing_lock_core::Instant;
@@ -246,6 +247,9 @@ impl Bootstrap {
         match message {
             &PeerMessage::Admitted { group, node, token_floor } => {
                 if self.accepts_admission(group, node, own.is_learner) {
+                    if own.is_learner {
+                        mark!(LearnerChangesId);
+                    }
                     self.become_member(group, node, None);
                     actions.push(Action::Join { group, node, token_floor });
                 }
@@ -312,6 +316,7 @@ impl Bootstrap {
             && GroupId(round) == group
             && self.may_take_part(round, epoch_start, now)
         {
+            mark!(CommitInferredFromStatus);
             let founders = Founders { incarnations: Vec::new(), epoch_start };
             return self.start_cluster(GroupId(round), founders, actions);
         }
@@ -406,7 +411,10 @@ impl Bootstrap {
             first => first.insert((round, incarnations.to_vec())),
         };
         let gone_count = first.iter().zip(incarnations).filter(|(one, other)| one != other).count();
-        self.may_have_missed_bootstrap |= gone_count > incarnations.len() / 2;
+        if gone_count > incarnations.len() / 2 {
+            mark!(BootstrapMayBeMissed);
+            self.may_have_missed_bootstrap = true;
+        }
         self.may_have_missed_bootstrap
     }
 
@@ -576,6 +584,7 @@ impl Bootstrap {
             return None;
         }
 
+        mark!(LaterEpochProposed);
         let token_floor = floor.saturating_add(LIFE_TOKEN_COUNT_MAX).max(clock_floor);
         Some(EpochStart {
             token_floor,

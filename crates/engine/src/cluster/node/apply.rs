@@ -5,6 +5,7 @@ use crate::cluster::leader::hand_over::Stage;
 use crate::cluster::leader::unanswered::Kind;
 use crate::cluster::log::old_leases::OLD_LEASES_OWNER;
 use crate::cluster::log::replica::Answer;
+use crate::marks::mark;
 use crate::peer::message::Orphan;
 use crate::requests::BusyLimit;
 use crate::requests::locks::Locks;
@@ -125,6 +126,7 @@ impl Node {
                 sessions.wake_earlier(owner.session);
             }
         } else if let Event::Granted { token, .. } = event {
+            mark!(GrantWithoutClient);
             self.abandon(Orphan { owner, token });
         }
     }
@@ -158,6 +160,7 @@ impl Node {
 
     /// Skips a frozen waiter: sends it a refusal instead of its grant, and revokes the grant.
     fn skip(&mut self, sessions: &mut Sessions, grant: Orphan) {
+        mark!(FrozenWaiterSkipped);
         let owner = grant.owner;
         if self.take_request(sessions, owner, Answered::Waiter) {
             self.refuse_waiter(sessions, owner);

@@ -6,6 +6,7 @@ use crate::cluster::leader::leadership::Leadership;
 use crate::cluster::leader::policy::Gauges;
 use crate::cluster::membership::member::Member;
 use crate::limits::{PENDING_SIZE_BYTES_MAX, READY_LAG_ENTRIES_MAX, SUCCESSOR_WAIT_TIME_MAX};
+use crate::marks::mark;
 use crate::peer::message::PeerMessage;
 use crate::requests::EndReason;
 use crate::requests::locks::{Inspect, Locks};
@@ -50,7 +51,10 @@ impl Node {
         // Close the connections that withdrawals have targeted. The withdrawn acquire may still be
         // unread on such a connection, and must never be granted.
         for session in member.replica.take_named_sessions() {
-            self.end_session(sessions, session, EndReason::Withdrawn, now);
+            if sessions.is_open(session) {
+                mark!(WithdrawalClosesSession);
+                self.end_session(sessions, session, EndReason::Withdrawn, now);
+            }
         }
         self.identify_holders(sessions);
         self.route_answers(sessions, now);
@@ -93,6 +97,7 @@ impl Node {
                 LogEvent::SnapshotInstalled { index } => {
                     self.events.push(NodeEvent::SnapshotInstalled { index });
                     for session in sessions.ids() {
+                        mark!(SnapshotClosesSession);
                         self.end_session(sessions, session, EndReason::Behind, now);
                     }
                 }

@@ -9,6 +9,7 @@ use crate::cluster::leader::unanswered::Kind;
 use crate::cluster::log::batch::Batch;
 use crate::cluster::log::orphans::had_client;
 use crate::limits::{DRAIN_REQUEST_TIME_MAX, DUE_COUNT_PER_TURN_MAX, PENDING_SIZE_BYTES_MAX};
+use crate::marks::mark;
 use crate::peer::message::Orphan;
 use crate::peer::version::Version;
 use crate::requests::command::KeyList;
@@ -345,7 +346,7 @@ impl Node {
         }
     }
 
-    /// Ends a connection, if it is open on this node.
+    /// Ends an open connection.
     pub(super) fn end_session(
         &mut self,
         sessions: &mut Sessions,
@@ -353,10 +354,8 @@ impl Node {
         reason: EndReason,
         now: Instant,
     ) {
-        if sessions.is_open(session) {
-            self.drop_waiters(sessions, session, now);
-            sessions.end(session, reason);
-        }
+        self.drop_waiters(sessions, session, now);
+        sessions.end(session, reason);
     }
 
     /// Revokes the lock of a request whose client will never use it. If this node isn't the leader,
@@ -368,6 +367,7 @@ impl Node {
         if self.is_leader() {
             self.end_orphan(orphan);
         } else {
+            mark!(FollowerReportsOrphan);
             self.reports.send_soon();
         }
     }

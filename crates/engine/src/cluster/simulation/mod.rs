@@ -1,6 +1,7 @@
 //! Simulates whole clusters with clients in virtual time, under random faults from a seed. `SEED=n`
 //! replays one seed, `TIMELINE=1` prints what happens in it, and `COUNT=n` runs many seeds.
-//! `cargo xtask sim` sets these variables.
+//! With `MARKS=1`, the seeds must also reach the marks in rare branches. `cargo xtask sim` sets
+//! these variables.
 
 mod checks;
 mod faults;
@@ -9,6 +10,10 @@ mod single;
 mod timeline;
 mod world;
 
+use crate::marks::reached::{self, BY_SEEDS, Mark};
+use std::collections::BTreeMap;
+use std::io::{self, Write};
+use std::sync::Mutex;
 use ticketing_test_models::seeds;
 use world::Simulation;
 
@@ -18,7 +23,7 @@ const FAULTY_MICROSECONDS: u64 = 10_000_000;
 /// How many seeds run unless `COUNT` is set.
 const SEED_COUNT: u64 = 10;
 
-fn run_seeds(simulate: fn(u64)) {
+fn run_seeds(simulate: impl Fn(u64) + Sync) {
     if let Some(seed) = seeds::find_failure(SEED_COUNT, simulate) {
         panic!("seed {seed} failed; `cargo xtask sim --seed {seed}` prints its timeline");
     }
@@ -56,9 +61,31 @@ fn run(seed: u64) {
     simulation.print_trace();
 }
 
+/// Prints how many seeds have reached each mark, and fails if they have missed one.
+fn check_marks(seed_counts: &BTreeMap<Mark, u64>) {
+    for (mark, count) in seed_counts {
+        // The test harness would discard the output of `println!`.
+        writeln!(io::stdout(), "mark {mark:?} {count}").expect("standard output is open");
+    }
+
+    let missed: Vec<_> = BY_SEEDS.iter().filter(|mark| !seed_counts.contains_key(mark)).collect();
+    assert!(missed.is_empty(), "no seed has reached {missed:?}; add a fault or a scenario");
+}
+
 #[test]
 fn seeds_keep_every_invariant() {
-    run_seeds(run);
+    let seed_counts = Mutex::new(BTreeMap::new());
+    run_seeds(|seed| {
+        run(seed);
+        let mut seed_counts = seed_counts.lock().expect("no panic while it is held");
+        for mark in reached::take() {
+            *seed_counts.entry(mark).or_default() += 1;
+        }
+    });
+
+    if std::env::var_os("MARKS").is_some() {
+        check_marks(&seed_counts.into_inner().expect("no panic while it was held"));
+    }
 }
 
 #[test]

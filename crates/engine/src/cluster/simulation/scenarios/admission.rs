@@ -3,6 +3,7 @@
 use crate::cluster::node::view::send_admitted;
 use crate::cluster::simulation::faults::MISCONFIGURED;
 use crate::cluster::simulation::world::Simulation;
+use crate::marks::reached::{Mark, assert_reached};
 use crate::peer::hello::PeerProcess;
 use crate::peer::ids::Incarnation;
 use crate::peer::message::{EpochStart, FreshStatus, PeerMessage, PeerStatus};
@@ -230,6 +231,7 @@ fn a_learner_that_a_late_join_has_removed_is_admitted_again() {
         assert_eq!(simulation.member_in(slot), NodeId::new(3, slot), "seed {seed}");
         assert!(simulation.is_voter(slot), "seed {seed}");
     }
+    assert_reached(Mark::RemovedLearnerAdmitted);
 }
 
 /// The link may change while an admission waits for a majority.

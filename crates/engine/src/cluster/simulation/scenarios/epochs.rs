@@ -6,6 +6,7 @@ use crate::cluster::node::Exit;
 use crate::cluster::simulation::timeline::tell;
 use crate::cluster::simulation::world::Simulation;
 use crate::cluster::simulation::world::directories::START_MICROSECONDS;
+use crate::marks::reached::{Mark, assert_reached};
 use crate::peer::version::Version;
 use std::ops::Range;
 use ticketing_test_models::network::LinkState;
@@ -179,6 +180,7 @@ fn lost_directories_that_return_do_not_evict_the_new_epoch() {
     assert_eq!((simulation.leader(), simulation.generation(2)), (None, Some(1)));
     simulation.exits.sort_by_key(|(slot, _)| *slot);
     assert_eq!(simulation.exits, [(0, Exit::Superseded(2)), (1, Exit::Superseded(2))]);
+    assert_reached(Mark::SupersededMemberExits);
 }
 
 #[test]
@@ -214,6 +216,7 @@ fn during_an_upgrade_a_member_gives_way_to_a_majority_that_waits_for_it() {
     simulation.serves_within(START_MICROSECONDS);
     assert!(simulation.running(0).expect("runs").view().replica.has_old_leases());
     assert_eq!(simulation.exits, [(0, Exit::Over)]);
+    assert_reached(Mark::OutnumberedMemberExits);
 }
 
 #[test]

@@ -4,6 +4,7 @@ use crate::cluster::membership::outlook::Outlook;
 use crate::cluster::membership::waiting::WaitReason;
 use crate::cluster::simulation::faults::ambushes::Stage;
 use crate::cluster::simulation::world::Simulation;
+use crate::marks::reached::{Mark, assert_reached};
 use ticketing_test_models::network::LinkState;
 
 impl Simulation {
@@ -89,6 +90,7 @@ fn a_process_that_missed_the_bootstrap_does_not_bootstrap_again() {
         Simulation::new(seed, 3).lose_founders();
         Simulation::new(seed, 5).lose_founders();
     }
+    assert_reached(Mark::BootstrapMayBeMissed);
 }
 
 /// Returns a cluster in which a node has lost its state and is rejoining, with the slots of that

@@ -8,6 +8,7 @@ use crate::cluster::simulation::world::Simulation;
 use crate::cluster::simulation::world::client::Client;
 use crate::cluster::simulation::world::directories::START_MICROSECONDS;
 use crate::cluster::simulation::world::event::Event;
+use crate::marks::reached::{Mark, assert_reached};
 use ticketing_lock_core::Command;
 use ticketing_raft_log::Role;
 
@@ -118,6 +119,7 @@ fn a_copy_from_before_a_restart_is_refused_and_joins_as_a_new_member() {
         simulation.heal_and_check();
         assert_eq!(simulation.exits, [(slot, Exit::Outdated)]);
     }
+    assert_reached(Mark::OutdatedProcessRefused);
 }
 
 #[test]
@@ -135,6 +137,7 @@ fn a_copy_that_lacks_acknowledged_entries_joins_as_a_new_member() {
     simulation.is_closing = false;
     simulation.heal_and_check();
     assert_eq!(simulation.exits, [(slot, Exit::MissingEntries)]);
+    assert_reached(Mark::EntriesMissing);
 }
 
 /// Each node runs once without its directory. Two old directories are then a majority of the first
@@ -172,6 +175,7 @@ fn two_replaced_members_that_return_together_elect_no_leader() {
     }
     simulation.run(START_MICROSECONDS);
     assert_eq!(simulation.leader(), None);
+    assert_reached(Mark::RemovedSenderTold);
 }
 
 /// A node is started without its directory by mistake, and then with it.
@@ -184,6 +188,7 @@ fn a_learner_is_removed_when_the_member_of_its_slot_returns() {
     simulation.restart_with(slot, own);
     simulation.heal_and_check();
     assert_eq!(simulation.generation(slot), Some(1));
+    assert_reached(Mark::StaleLearnerRemoved);
 }
 
 #[test]
@@ -208,6 +213,7 @@ fn a_removed_learner_that_returns_joins_again() {
         assert_eq!(simulation.generation(slot), Some(3 + later_member_count));
         simulation.heal_and_check();
     }
+    assert_reached(Mark::RemovedLearnerTold);
 }
 
 /// The node that returns has never heard of the processes that ran meanwhile.
