@@ -92,7 +92,7 @@ pub(super) const OF_DRAINS: &[Mutant] = &[
         package: ENGINE,
         file: "cluster/node/members.rs",
         right: "«is_own_group» && let Some(drain)",
-        wrong: "is_own_group && self.leader_slot == Some(slot)",
+        wrong: "is_own_group && self.leader_slot() == Some(slot)",
     },
     Mutant {
         name: "interrupted-drain-begins",
@@ -147,7 +147,7 @@ pub(super) const OF_DRAINS: &[Mutant] = &[
         name: "leader-named-during-a-hand-over",
         package: ENGINE,
         file: "cluster/node/apply.rs",
-        right: "if «self.hand_over.stage() == Stage::Inactive»",
+        right: "if «self.process.hand_over.stage() == Stage::Inactive»",
         wrong: "true",
     },
 ];

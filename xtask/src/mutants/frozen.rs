@@ -35,22 +35,22 @@ pub(super) const OF_FROZEN: &[Mutant] = &[
     Mutant {
         name: "single-server-names-a-leader",
         package: ENGINE,
-        file: "cluster/node/propose.rs",
-        right: "self.leader_slot.is_some() && «self.single.is_none()»",
+        file: "cluster/node/process.rs",
+        right: "self.single.is_none()",
         wrong: "true",
     },
     Mutant {
         name: "skip-during-a-hand-over",
         package: ENGINE,
         file: "cluster/node/apply.rs",
-        right: "«self.hand_over.stage() == Stage::Inactive»\n",
+        right: "bool {\n        «self.process.hand_over.stage() == Stage::Inactive»",
         wrong: "true",
     },
     Mutant {
         name: "skip-while-an-answer-is-owed",
         package: ENGINE,
         file: "cluster/node/apply.rs",
-        right: "!self.is_undecided(owner.session)",
+        right: "!self.leadership.unanswered().is_undecided(owner.session)",
         wrong: "true",
     },
     Mutant {

@@ -35,22 +35,22 @@ pub(super) const OF_HOLDS: &[Mutant] = &[
         name: "renewal-confirmed-at-once",
         package: ENGINE,
         file: "cluster/node/propose.rs",
-        right: "leadership.unanswered_mut().add(owner, Kind::Other)",
+        right: "leader.leadership.unanswered_mut().add(owner, Kind::Other)",
         wrong: "match command { Command::Renew { .. } => _current.reply(Reply::ReleasedSet { \
                 request_id: crate::requests::replies::request_id(owner) }), \
-                _ => leadership.unanswered_mut().add(owner, Kind::Other) }",
+                _ => leader.leadership.unanswered_mut().add(owner, Kind::Other) }",
     },
     Mutant {
         name: "renewal-written-before-all-know-it",
         package: ENGINE,
         file: "cluster/node/propose.rs",
-        right: "self.replica().version().has_long_holds()",
+        right: "leader.member.replica.version().has_long_holds()",
         wrong: "true",
     },
     Mutant {
         name: "hold-refused-by-a-new-cluster",
         package: ENGINE,
-        file: "cluster/node/propose.rs",
+        file: "cluster/node/old_protocols.rs",
         right: "if «is_coming» {",
         wrong: "false",
     },

@@ -55,7 +55,7 @@ pub(super) const OF_CLUSTER: &[Mutant] = &[
         name: "group-not-checked",
         package: ENGINE,
         file: "cluster/node/members.rs",
-        right: "if «group == epoch.group()»",
+        right: "if «group == self.member.epoch.group()»",
         wrong: "true",
     },
     Mutant {
@@ -69,7 +69,7 @@ pub(super) const OF_CLUSTER: &[Mutant] = &[
         name: "incarnation-of-joiner-not-checked",
         package: ENGINE,
         file: "cluster/node/members.rs",
-        right: "if !«self.peers[slot].is_linked(incarnation)» {",
+        right: "if !«self.process.peers[slot].is_linked(incarnation)» {",
         wrong: "true",
     },
     Mutant {
@@ -227,7 +227,7 @@ pub(super) const OF_CLUSTER: &[Mutant] = &[
         name: "successor-does-not-name-earlier-processes",
         package: ENGINE,
         file: "cluster/node/members.rs",
-        right: "self.send(slot, PeerMessage::Resumed { group, node, earlier })",
+        right: "self.process.send(slot, PeerMessage::Resumed { group, node, earlier })",
         wrong: "drop((group, node, earlier))",
     },
     // Epochs
@@ -235,7 +235,7 @@ pub(super) const OF_CLUSTER: &[Mutant] = &[
         name: "next-epoch-grants-at-once",
         package: ENGINE,
         file: "cluster/node/propose.rs",
-        right: "Role::Leader if «self.replica().has_old_leases()»",
+        right: "Role::Leader(_) if «member.replica.has_old_leases()»",
         wrong: "false",
     },
     Mutant {
@@ -336,7 +336,7 @@ pub(super) const OF_CLUSTER: &[Mutant] = &[
         name: "old-version-admitted",
         package: ENGINE,
         file: "cluster/node/members.rs",
-        right: "self.peers[slot].knows(incarnation, self.version_in_use())",
+        right: "peer.knows(incarnation, self.version_in_use())",
         wrong: "true",
     },
     Mutant {

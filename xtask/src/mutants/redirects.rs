@@ -56,14 +56,14 @@ pub(super) const OF_REDIRECTS: &[Mutant] = &[
         name: "cut-off-by-a-drain",
         package: ENGINE,
         file: "cluster/node/propose.rs",
-        right: "!self.drain.is_on()",
+        right: "!self.process.drain.is_on()",
         wrong: "true",
     },
     Mutant {
         name: "cut-off-by-old-leases",
         package: ENGINE,
         file: "cluster/node/propose.rs",
-        right: "!self.replica().has_old_leases()",
+        right: "!has_old_leases",
         wrong: "true",
     },
     Mutant {

@@ -25,8 +25,9 @@ pub(crate) enum Admission {
 pub(crate) trait Inspect {
     fn table(&self) -> &LockTable;
 
-    /// The expired locks and busy keys that are waiting to be logged.
-    fn key_log(&mut self) -> &mut KeyLog;
+    /// The expired locks and busy keys that are waiting to be logged. `None` on a node that isn't a
+    /// member yet.
+    fn key_log(&mut self) -> Option<&mut KeyLog>;
 
     /// See [`KeyLog::identify`].
     fn identify_holders(&mut self, sessions: &Sessions);

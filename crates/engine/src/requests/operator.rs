@@ -29,7 +29,7 @@ impl<L: Locks> Engine<L> {
     /// that has ended it. Must be called regularly.
     #[doc(hidden)]
     pub fn take_expiries(&mut self, now: Instant) -> ExpiryReport {
-        self.locks.key_log().expiries.take(now)
+        self.locks.key_log().map(|log| log.expiries.take(now)).unwrap_or_default()
     }
 
     /// Takes the busy keys that should be logged now. A key is busy if acquires for it timed out or
@@ -38,7 +38,7 @@ impl<L: Locks> Engine<L> {
     #[doc(hidden)]
     pub fn take_busy_keys(&mut self, now: Instant) -> Vec<BusyKey> {
         self.locks.identify_holders(&self.sessions);
-        self.locks.key_log().busy_keys.take(now)
+        self.locks.key_log().map(|log| log.busy_keys.take(now)).unwrap_or_default()
     }
 
     /// Takes the frozen clients that have to be logged because their waiters were skipped, each

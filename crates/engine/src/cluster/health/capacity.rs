@@ -3,8 +3,8 @@
 //! because a committed command takes effect on every node.
 
 use crate::cluster::log::replica::Replica;
+use crate::cluster::membership::member::Member;
 use crate::limits::{KEY_COUNT_ALWAYS, KEY_MEMORY_SIZE_BYTES, RECORD_MEMORY_SIZE_BYTES};
-use ticketing_raft_log::RaftLog;
 use ticketing_raft_log::limits::LOG_SIZE_BYTES_MAX;
 
 /// This node's free memory.
@@ -49,9 +49,11 @@ impl Capacity {
 
     /// The memory that this node has available for new locks, after reserving enough for a snapshot
     /// and for the log entries that a lagging peer may need.
-    pub(crate) fn own_room_bytes(&self, log: Option<&RaftLog<Replica>>, own: &Replica) -> usize {
-        let reserve = LOG_SIZE_BYTES_MAX.saturating_sub(log.map_or(0, RaftLog::log_size_bytes));
-        let snapshot = own.load_count().saturating_mul(RECORD_MEMORY_SIZE_BYTES);
+    pub(crate) fn own_room_bytes(&self, own: Option<&Member>) -> usize {
+        let (log_size_bytes, load) =
+            own.map_or((0, 0), |own| (own.log.log_size_bytes(), own.replica.load_count()));
+        let reserve = LOG_SIZE_BYTES_MAX.saturating_sub(log_size_bytes);
+        let snapshot = load.saturating_mul(RECORD_MEMORY_SIZE_BYTES);
         self.own_bytes.saturating_sub(reserve).saturating_sub(snapshot)
     }
 
@@ -61,16 +63,15 @@ impl Capacity {
     pub(crate) fn fits_everywhere(
         &self,
         key_count: usize,
-        log: Option<&RaftLog<Replica>>,
-        own: &Replica,
+        own: &Member,
         reported: impl Iterator<Item = Room>,
     ) -> bool {
-        let key_count = key_count + own.undecided_key_count();
-        let load = own.load_count();
+        let key_count = key_count + own.replica.undecided_key_count();
+        let load = own.replica.load_count();
         if load + key_count <= KEY_COUNT_ALWAYS {
             return true;
         }
-        let own = Room { size_bytes: self.own_room_bytes(log, own), load };
+        let own = Room { size_bytes: self.own_room_bytes(Some(own)), load };
         reported.chain([own]).all(|room| room.fits(load, key_count))
     }
 }

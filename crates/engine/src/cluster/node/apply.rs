@@ -1,6 +1,6 @@
 //! Turns the events from applied log entries into replies to clients.
 
-use super::Node;
+use super::roles::AsLeader;
 use crate::cluster::leader::hand_over::Stage;
 use crate::cluster::leader::unanswered::Kind;
 use crate::cluster::log::old_leases::OLD_LEASES_OWNER;
@@ -8,7 +8,6 @@ use crate::cluster::log::replica::Answer;
 use crate::marks::mark;
 use crate::peer::message::Orphan;
 use crate::requests::BusyLimit;
-use crate::requests::locks::Locks;
 use crate::requests::replies::{Cause, refused, reply, request_id};
 use crate::requests::sessions::Sessions;
 use ticketing_lock_core::{Event, Instant, Owner};
@@ -25,34 +24,27 @@ enum Answered {
     Other,
 }
 
-impl Node {
+impl AsLeader<'_> {
     pub(super) fn route_answers(&mut self, sessions: &mut Sessions, now: Instant) {
-        debug_assert!(self.member.is_some(), "`handle_output` has checked it");
-        let Some(member) = &mut self.member else { return };
-        let mut answers = member.replica.take_answers();
+        let mut answers = self.member.replica.take_answers();
         for answer in answers.drain(..) {
-            match (answer, &mut self.leadership) {
+            match answer {
                 // The two most common events get their own arms, so that the compiler can
                 // specialise the inlined `route` for each.
-                (Answer::Event(Cause::Acquire, event @ Event::Granted { key_count: 1, .. }), _) => {
+                Answer::Event(Cause::Acquire, event @ Event::Granted { key_count: 1, .. }) => {
                     self.route(sessions, Cause::Acquire, event, now);
                 }
-                (Answer::Event(Cause::Release, event @ Event::Released { .. }), _) => {
+                Answer::Event(Cause::Release, event @ Event::Released { .. }) => {
                     self.route(sessions, Cause::Release, event, now);
                 }
-                (Answer::Event(cause, event), _) => self.route(sessions, cause, event, now),
-                (Answer::Expired(session, held), _) => sessions.record_expiry(session, held, now),
-                (Answer::Done(proposal), Some(leadership)) => {
-                    leadership.entry_applied(proposal, &mut self.commits, now);
-                }
-                (Answer::Done(_), None) => {
-                    debug_assert!(false, "answers are routed before a leadership ends");
+                Answer::Event(cause, event) => self.route(sessions, cause, event, now),
+                Answer::Expired(session, held) => sessions.record_expiry(session, held, now),
+                Answer::Done(proposal) => {
+                    self.leadership.entry_applied(proposal, &mut self.process.commits, now);
                 }
             }
         }
-        if let Some(member) = &mut self.member {
-            member.replica.reuse_answers(answers);
-        }
+        self.member.replica.reuse_answers(answers);
     }
 
     /// Works out which kind of request an event answers, if any, and replies to that request.
@@ -86,10 +78,7 @@ impl Node {
                 _,
             ) => Answered::Other,
             (Event::Queued { owner, .. }, _) => {
-                if let Some(leadership) = &mut self.leadership {
-                    leadership.unanswered_mut().queue(sessions, owner, now);
-                }
-                return;
+                return self.leadership.unanswered_mut().queue(sessions, owner, now);
             }
             (Event::WaiterDropped { owner }, Cause::ClearWaiters) => {
                 return self.dismiss(sessions, owner);
@@ -135,9 +124,7 @@ impl Node {
     /// connection has closed.
     #[cfg_attr(not(debug_assertions), inline(always))]
     fn take_request(&mut self, sessions: &mut Sessions, owner: Owner, answered: Answered) -> bool {
-        debug_assert!(self.is_leader(), "answers are routed before a leadership ends");
-        let Some(leadership) = &mut self.leadership else { return false };
-        let unanswered = leadership.unanswered_mut();
+        let unanswered = self.leadership.unanswered_mut();
         let is_open = match answered {
             Answered::Acquire => unanswered.take_decided(owner, Kind::Acquire),
             Answered::Waiter => unanswered.take_queued(owner),
@@ -152,9 +139,9 @@ impl Node {
     /// Decides whether to skip a waiter because its client is frozen. No waiter is skipped during a
     /// hand-over, because each skip adds a log entry that the hand-over would have to wait for.
     fn skips(&self, sessions: &mut Sessions, owner: Owner, lease: u8, now: Instant) -> bool {
-        self.hand_over.stage() == Stage::Inactive
+        self.process.hand_over.stage() == Stage::Inactive
             && sessions.is_open(owner.session)
-            && !self.is_undecided(owner.session)
+            && !self.leadership.unanswered().is_undecided(owner.session)
             && sessions.skips(owner.session, lease, now)
     }
 
@@ -166,9 +153,7 @@ impl Node {
             self.refuse_waiter(sessions, owner);
         }
         #[cfg(test)]
-        if let Some(member) = &mut self.member {
-            member.replica.record_skipped(owner, grant.token);
-        }
+        self.member.replica.record_skipped(owner, grant.token);
         self.abandon(grant);
     }
 
@@ -178,8 +163,10 @@ impl Node {
         // A term's first entry also clears waiters, but they belong to an earlier term and need no
         // reply from this leader.
         if self.take_request(sessions, owner, Answered::Waiter) {
-            match self.hand_over.stage() {
-                Stage::Clearing => self.hand_over.add_waiter(owner.session, request_id(owner)),
+            match self.process.hand_over.stage() {
+                Stage::Clearing => {
+                    self.process.hand_over.add_waiter(owner.session, request_id(owner))
+                }
                 _ => self.refuse_waiter(sessions, owner),
             }
         }
@@ -192,8 +179,10 @@ impl Node {
     /// before its lease ends.
     fn refuse_waiter(&self, sessions: &mut Sessions, owner: Owner) {
         sessions.post(owner.session, refused(owner, ErrorCode::NotActive));
-        if self.hand_over.stage() == Stage::Inactive {
-            self.announce_leader(sessions, owner.session);
+        if self.process.hand_over.stage() == Stage::Inactive
+            && let Some(leader) = self.process.announcement(self.member.log.id().slot())
+        {
+            sessions.post(owner.session, leader);
         }
     }
 }

@@ -2,16 +2,19 @@
 //! timeouts and closed connections. `apply.rs` sends the replies.
 
 use super::Node;
-use super::single::Service;
+use super::old_protocols::session_bits;
+use super::process::{Process, Service};
+use super::roles::{AsLeader, AsMember, Role, Standing};
 use crate::cluster::leader::hand_over::Stage;
 use crate::cluster::leader::leadership::Leadership;
 use crate::cluster::leader::unanswered::Kind;
 use crate::cluster::log::batch::Batch;
 use crate::cluster::log::orphans::had_client;
+use crate::cluster::log::replica::Replica;
+use crate::cluster::membership::member::Member;
 use crate::limits::{DRAIN_REQUEST_TIME_MAX, DUE_COUNT_PER_TURN_MAX, PENDING_SIZE_BYTES_MAX};
 use crate::marks::mark;
 use crate::peer::message::Orphan;
-use crate::peer::version::Version;
 use crate::requests::command::KeyList;
 use crate::requests::locks::{Admission, Inspect, Locks};
 use crate::requests::message::Acquire;
@@ -20,28 +23,27 @@ use crate::requests::sessions::Sessions;
 use crate::requests::sessions::holders::Holders;
 use crate::requests::statistics::key_log::KeyLog;
 use crate::requests::{Clients, Counters, EndReason};
-use ticketing_lock_core::limits::SESSION_INDEX_BITS;
 use ticketing_lock_core::{Command, Due, Instant, Lease, LockTable, Owner, SessionId};
-use ticketing_raft_log::Role;
+use ticketing_raft_log::Role as LogRole;
 use ticketing_wire_codec::{ErrorCode, Reply, RequestId, Token};
 
 impl Inspect for Node {
     fn table(&self) -> &LockTable {
-        self.replica().table()
+        self.standing.table()
     }
 
-    fn key_log(&mut self) -> &mut KeyLog {
-        self.member.as_mut().map_or(&mut self.empty_replica, |own| &mut own.replica).key_log()
+    fn key_log(&mut self) -> Option<&mut KeyLog> {
+        self.standing.member_mut().map(|member| member.replica.key_log())
     }
 
     fn identify_holders(&mut self, sessions: &Sessions) {
-        if let Some(member) = &mut self.member {
+        if let Some(member) = self.standing.member_mut() {
             member.replica.identify_holders(sessions);
         }
     }
 
     fn recorded_clients(&self) -> Option<&Clients> {
-        Some(self.replica().clients())
+        self.standing.replica().map(Replica::clients)
     }
 }
 
@@ -49,24 +51,27 @@ impl Locks for Node {
     #[cfg_attr(not(debug_assertions), inline(always))]
     fn refusal(&self, request_id: RequestId, _now: Instant) -> Option<Reply> {
         let refused = |code| Some(Reply::Refused { request_id, code });
-        let is_open = self.exit.is_none() && matches!(self.single, None | Some(Service::Open));
+        let Process { exit, single, hand_over, .. } = &self.process;
+        let is_open = exit.is_none() && matches!(single, None | Some(Service::Open));
         if !is_open {
             return refused(ErrorCode::NotActive);
         }
-        let Some(log) = self.log() else { return refused(ErrorCode::NotActive) };
+        let Standing::Member(member, role) = &self.standing else {
+            return refused(ErrorCode::NotActive);
+        };
 
-        match log.role() {
+        match role {
             // The hand-over found no successor in time, or this node was elected again afterwards.
-            Role::Leader if self.is_leader() && self.hand_over.stage() == Stage::Done => {
+            Role::Leader(_) if hand_over.stage() == Stage::Done => refused(ErrorCode::NotActive),
+            Role::Leader(_) if member.replica.has_old_leases() => refused(ErrorCode::NotActive),
+            Role::Leader(_) => None,
+            Role::Follower(_) if member.log.role() == LogRole::Learner => {
                 refused(ErrorCode::NotActive)
             }
-            Role::Leader if self.replica().has_old_leases() => refused(ErrorCode::NotActive),
-            Role::Leader if self.is_leader() => None,
-            Role::Learner => refused(ErrorCode::NotActive),
-            _ if self.leader_slot.is_some() => {
-                Some(Reply::Moved { request_id, leader: self.other_leader() })
+            Role::Follower(following) if following.leader_slot.is_some() => {
+                Some(Reply::Moved { request_id, leader: role.other_leader() })
             }
-            _ => refused(ErrorCode::NoLeader),
+            Role::Follower(_) => refused(ErrorCode::NoLeader),
         }
     }
 
@@ -82,53 +87,51 @@ impl Locks for Node {
         // drains or waits for old leases to end, it answers `NotActive`, so even clients that reach
         // it try the followers next. Don't count those redirects. (A draining leader keeps its
         // clients by announcing itself after each refusal, but releases up to 0.1.5 don't.)
-        let is_granting = !self.drain.is_on() && !self.replica().has_old_leases();
+        let has_old_leases = self.standing.replica().is_some_and(Replica::has_old_leases);
+        let is_granting = !self.process.drain.is_on() && !has_old_leases;
         if is_granting && let Reply::Moved { leader: Some(leader), .. } = reply {
-            self.redirects.record(session, leader.get(), Holders::new(sessions, None), now);
+            self.process.redirects.record(session, leader.get(), Holders::new(sessions, None), now);
         }
     }
 
     fn set_memory_left(&mut self, bytes: usize) {
-        self.capacity.set_own(bytes);
+        self.process.capacity.set_own(bytes);
     }
 
     fn shrink(&mut self, bytes_left: usize, now: Instant) -> bool {
-        self.capacity.set_own(bytes_left);
-        let room_bytes = self.capacity.own_room_bytes(self.log(), self.replica());
-        self.member.as_mut().is_some_and(|own| own.replica.shrink_if_sparse(room_bytes, now))
+        self.process.capacity.set_own(bytes_left);
+        let room_bytes = self.process.capacity.own_room_bytes(self.standing.member());
+        self.standing.member_mut().is_some_and(|own| own.replica.shrink_if_sparse(room_bytes, now))
     }
 
     #[cfg_attr(not(debug_assertions), inline(always))]
     fn stalls(&mut self) -> bool {
-        if !self.may_propose_more() || !self.is_up_to_date() {
-            self.has_stalled = true;
-            return true;
-        }
-        false
+        self.as_leader().is_some_and(|mut leader| leader.stalls())
     }
 
     #[inline]
     fn supports_withdrawals(&self) -> bool {
-        self.replica().version().has_withdrawals()
+        self.standing.version().has_withdrawals()
     }
 
     #[cfg_attr(not(debug_assertions), inline(always))]
     fn admit_acquire(&mut self, acquire: Acquire<'_>) -> Admission {
-        if self.stalls() {
+        let Some(mut leader) = self.as_leader() else { return only_a_leader_admits() };
+        if leader.stalls() {
             return Admission::Later;
         }
-        if self.drain.is_on() {
+        let AsLeader { process, member, .. } = leader;
+        if process.drain.is_on() {
             return Admission::Never(ErrorCode::NotActive);
         }
 
-        let key_count = acquire.key_count();
-        let rooms = self.peers.iter().filter_map(|peer| peer.room);
-        let fits = self.capacity.fits_everywhere(key_count, self.log(), self.replica(), rooms);
+        let rooms = process.peers.iter().filter_map(|peer| peer.room);
+        let fits = process.capacity.fits_everywhere(acquire.key_count(), member, rooms);
         if fits { Admission::Now } else { Admission::Busy }
     }
 
     fn leader_announcement(&self) -> Option<Reply> {
-        (self.leader_slot.is_some() && self.single.is_none()).then(|| self.leader_reply())
+        self.process.announcement(self.standing.leader_slot()?)
     }
 
     #[cfg_attr(not(debug_assertions), inline(always))]
@@ -141,32 +144,27 @@ impl Locks for Node {
         since: u64,
         _: Instant,
     ) {
-        let leadership = self.leadership.as_mut().expect("only a leader admits requests");
-        let member = self.member.as_mut().expect("a leader is a member");
+        let mut leader = self.as_leader().expect("only a leader admits requests");
 
-        member.replica.expect_keys(acquire.key_count());
-        leadership.unanswered_mut().add(owner, Kind::Acquire);
+        leader.member.replica.expect_keys(acquire.key_count());
+        leader.leadership.unanswered_mut().add(owner, Kind::Acquire);
         sessions.begin_waiting(owner.session);
-        if member.replica.version().records_clients() {
-            leadership.record_client(sessions, owner.session);
+        if leader.member.replica.version().records_clients() {
+            leader.leadership.record_client(sessions, owner.session);
         }
 
-        self.enqueue_request(KeyList::new().acquire(owner, acquire, since));
+        leader.enqueue_request(KeyList::new().acquire(owner, acquire, since));
     }
 
     fn admit_renewal(&mut self, _: Option<Lease>) -> Admission {
-        if self.stalls() {
-            return Admission::Later;
+        let Some(mut leader) = self.as_leader() else { return only_a_leader_admits() };
+        if leader.stalls() {
+            Admission::Later
+        } else if leader.member.replica.version().has_long_holds() {
+            Admission::Now
+        } else {
+            Admission::Never(leader.process.early_renewal_refusal())
         }
-        if self.replica().version().has_long_holds() {
-            return Admission::Now;
-        }
-        // `BadKey` (`E` 1) makes a client give up on a new long hold. If the cluster is about to
-        // agree on a version with long holds, reply `NotActive` instead, so that the client
-        // retries.
-        let is_coming =
-            self.versions.own().has_long_holds() && self.peers.all_support(Version::has_long_holds);
-        Admission::Never(if is_coming { ErrorCode::NotActive } else { ErrorCode::BadKey })
     }
 
     /// Queues a request, which is answered only once its entry is applied. An immediate reply could
@@ -180,55 +178,51 @@ impl Locks for Node {
         command: Command<'_>,
         _: Instant,
     ) {
-        let leadership = self.leadership.as_mut().expect("only a leader admits requests");
-        leadership.unanswered_mut().add(owner, Kind::Other);
-        self.enqueue_request(command);
+        let mut leader = self.as_leader().expect("only a leader admits requests");
+        leader.leadership.unanswered_mut().add(owner, Kind::Other);
+        leader.enqueue_request(command);
     }
 
     fn is_undecided(&self, session: SessionId) -> bool {
-        self.leadership.as_ref().is_some_and(|own| own.unanswered().is_undecided(session))
+        self.standing.leadership().is_some_and(|own| own.unanswered().is_undecided(session))
     }
 
     fn drop_waiters(&mut self, sessions: &mut Sessions, session: SessionId, _: Instant) -> bool {
-        sessions.end_all_waiting(session);
-        let leadership = self.leadership.as_mut();
-        let may_wait = leadership.is_some_and(|own| own.unanswered_mut().remove_session(session));
-        // Before the connection closes, redirect any of its waiters that a hand-over has removed,
-        // so that the client can retry elsewhere.
-        self.hand_over.redirect_session(sessions, session, self.other_leader());
-        // Only propose `CloseSession` if the session may have a waiter. Otherwise connections that
-        // close would delay a planned stop, which waits until every entry is applied.
-        if may_wait {
-            self.enqueue(Command::CloseSession { session });
+        if let Some(mut member) = self.as_member() {
+            member.drop_waiters(sessions, session);
         }
         false
     }
 
     fn reclaim(&mut self, _: &mut Sessions, owner: Owner, token: Option<Token>, _now: Instant) {
-        self.abandon(Orphan { owner, token: token.map_or(0, Token::get) });
+        debug_assert!(self.standing.member().is_some(), "only a member has had requests");
+        if let Some(mut member) = self.as_member() {
+            member.abandon(Orphan { owner, token: token.map_or(0, Token::get) });
+        }
     }
 
-    /// Returns the random part of a session id. Protocol version 1 rejects ids with anything but
-    /// the 20-bit index in their low half, so under that version the random bits go in the high
-    /// half.
     fn unique_bits(&self, random: u64) -> u64 {
-        let is_narrow = !self.replica().version().has_wide_session_ids();
-        if is_narrow { random << (u32::BITS - SESSION_INDEX_BITS) } else { random }
+        session_bits(self.standing.version(), random)
     }
 
     fn session_opened(&mut self, sessions: &mut Sessions, session: SessionId) {
-        self.announce_leader(sessions, session);
+        if let Some(leader) = self.leader_announcement() {
+            sessions.post(session, leader);
+        }
     }
 
     fn handle_timeouts(&mut self, sessions: &mut Sessions, now: Instant) {
-        self.propose_due(now);
+        if let Some(mut leader) = self.as_leader() {
+            leader.propose_due(now);
+        }
         self.tick(sessions, now);
     }
 
     fn next_deadline(&self) -> Option<Instant> {
-        match self.replica().table().next_deadline() {
-            Some(due) if self.may_propose_due() => Some(due.min(self.next_tick)),
-            _ => Some(self.next_tick),
+        let next_tick = self.process.next_tick;
+        match (self.standing.table().next_deadline(), self.standing.leadership()) {
+            (Some(due), Some(own)) if self.process.may_propose_due(own) => Some(due.min(next_tick)),
+            _ => Some(next_tick),
         }
     }
 
@@ -238,7 +232,7 @@ impl Locks for Node {
     }
 
     fn is_draining(&self) -> bool {
-        self.drain.is_on()
+        self.process.drain.is_on()
     }
 
     fn stop(&mut self, sessions: &mut Sessions, _: Instant) {
@@ -246,16 +240,96 @@ impl Locks for Node {
     }
 
     fn is_stopped(&self) -> bool {
-        self.is_stopping()
+        self.process.is_stopping()
     }
 
     fn counters(&self) -> Counters {
-        self.replica().led()
+        self.standing.replica().map(Replica::led).unwrap_or_default()
     }
 }
 
-impl Node {
-    /// Adds a command to the open batch. Does nothing unless this node is the leader.
+#[cold]
+fn only_a_leader_admits() -> Admission {
+    debug_assert!(false, "`refusal` turns requests away unless this node is the leader");
+    Admission::Never(ErrorCode::NotActive)
+}
+
+/// When a leader may propose. These take the parts of a leader, so that they work without mutable
+/// access to the node.
+impl Process {
+    #[inline]
+    fn may_propose_more(&self, leadership: &Leadership) -> bool {
+        self.hand_over.stage() == Stage::Inactive
+            && leadership.proposals().pending_size_bytes() < PENDING_SIZE_BYTES_MAX
+    }
+
+    fn may_propose_due(&self, leadership: &Leadership) -> bool {
+        leadership.has_applied_own_entry()
+            && self.may_propose_more(leadership)
+            && !self.is_stopping()
+    }
+
+    /// Whether a new leader is ready for requests.
+    ///
+    /// The leader must first apply all entries of earlier terms, because one of them may withdraw
+    /// an acquire that is still unread in a socket. Under protocol version 4, a majority must also
+    /// have recorded the maximum lease length.
+    #[inline]
+    pub(super) fn is_up_to_date(&self, own: &Member, leadership: &Leadership) -> bool {
+        leadership.has_applied_own_entry() && !self.awaits_lease_confirmations(own, leadership)
+    }
+}
+
+impl AsMember<'_> {
+    /// Ends an open connection.
+    pub(super) fn end_session(
+        &mut self,
+        sessions: &mut Sessions,
+        session: SessionId,
+        reason: EndReason,
+    ) {
+        self.drop_waiters(sessions, session);
+        sessions.end(session, reason);
+    }
+
+    fn drop_waiters(&mut self, sessions: &mut Sessions, session: SessionId) {
+        sessions.end_all_waiting(session);
+        // Before the connection closes, redirect any of its waiters that a hand-over has removed,
+        // so that the client can retry elsewhere.
+        self.process.hand_over.redirect_session(sessions, session, self.role.other_leader());
+
+        let Some(mut leader) = self.as_leader() else { return };
+        let may_wait = leader.leadership.unanswered_mut().remove_session(session);
+        // Only propose `CloseSession` if the session may have a waiter. Otherwise connections that
+        // close would delay a planned stop, which waits until every entry is applied.
+        if may_wait {
+            leader.enqueue(Command::CloseSession { session });
+        }
+    }
+
+    /// Proposes to remove all waiters. A follower has none, and does nothing.
+    pub(super) fn clear_waiters(&mut self) {
+        if let Some(mut leader) = self.as_leader() {
+            leader.enqueue(Command::ClearWaiters);
+        }
+    }
+
+    /// Revokes the lock of a request whose client will never use it. If this node isn't the leader,
+    /// it asks the leader to do so.
+    fn abandon(&mut self, orphan: Orphan) {
+        match self.as_leader() {
+            Some(mut leader) => leader.abandon(orphan),
+            None => {
+                mark!(FollowerReportsOrphan);
+                self.member.replica.orphans_mut().add(orphan);
+                self.process.reports.send_soon();
+            }
+        }
+    }
+}
+
+impl AsLeader<'_> {
+    /// Adds a command to the open batch.
     pub(super) fn enqueue(&mut self, command: Command<'_>) {
         self.enqueue_request(command);
     }
@@ -264,8 +338,7 @@ impl Node {
     /// command.
     #[cfg_attr(not(debug_assertions), inline(always))]
     fn enqueue_request(&mut self, command: Command<'_>) {
-        let Some(member) = &self.member else { return };
-        let version = member.replica.version();
+        let version = self.member.replica.version();
         self.enqueue_with(
             #[cfg_attr(not(debug_assertions), inline(always))]
             |batch| batch.push(command, version),
@@ -274,45 +347,39 @@ impl Node {
 
     #[cfg_attr(not(debug_assertions), inline(always))]
     pub(super) fn enqueue_with(&mut self, push: impl FnOnce(&mut Batch)) {
-        if let Some(leadership) = &mut self.leadership {
-            leadership.proposals_mut().push(push);
-            self.has_work = true;
-        }
+        self.leadership.proposals_mut().push(push);
+        self.process.has_work = true;
     }
 
-    pub(super) fn pending_size_bytes(&self) -> usize {
-        self.leadership.as_ref().map_or(0, |own| own.proposals().pending_size_bytes())
-    }
-
-    fn may_propose_more(&self) -> bool {
-        self.hand_over.stage() == Stage::Inactive
-            && self.pending_size_bytes() < PENDING_SIZE_BYTES_MAX
-    }
-
-    fn may_propose_due(&self) -> bool {
-        self.leadership.as_ref().is_some_and(Leadership::has_applied_own_entry)
-            && self.may_propose_more()
-            && !self.is_stopping()
-    }
-
-    /// Whether a new leader is ready for requests. Always `true` on other nodes.
-    ///
-    /// The leader must first apply all entries of earlier terms, because one of them may withdraw
-    /// an acquire that is still unread in a socket. Under protocol version 4, a majority must also
-    /// have recorded the maximum lease length.
+    #[inline]
     pub(super) fn is_up_to_date(&self) -> bool {
-        self.leadership.as_ref().is_none_or(Leadership::has_applied_own_entry)
-            && !self.awaits_lease_confirmations()
+        self.process.is_up_to_date(self.member, self.leadership)
+    }
+
+    /// Returns whether requests have to wait. If so, arranges for their sessions to be woken.
+    #[cfg_attr(not(debug_assertions), inline(always))]
+    fn stalls(&mut self) -> bool {
+        if !self.process.may_propose_more(self.leadership) || !self.is_up_to_date() {
+            self.process.has_stalled = true;
+            return true;
+        }
+        false
+    }
+
+    /// Whether this leader can take enough new requests to be worth waking the stalled sessions.
+    pub(super) fn is_ready_for_more(&self) -> bool {
+        self.leadership.proposals().pending_size_bytes() < PENDING_SIZE_BYTES_MAX / 2
+            && self.is_up_to_date()
     }
 
     /// Queues a bounded number of the expiries and timeouts that are due. They take effect once a
     /// majority has recorded them.
     fn propose_due(&mut self, now: Instant) {
         for _ in 0..DUE_COUNT_PER_TURN_MAX {
-            if !self.may_propose_due() {
+            if !self.process.may_propose_due(self.leadership) {
                 return;
             }
-            match self.member.as_mut().and_then(|own| own.replica.table_mut().poll_due(now)) {
+            match self.member.replica.table_mut().poll_due(now) {
                 Some(Due::Hold { token, key, renewal_count }) => {
                     let key = Box::<[u8]>::from(key);
                     self.enqueue(Command::ExpireHold { token, key: &key, renewal_count });
@@ -327,49 +394,29 @@ impl Node {
         }
     }
 
+    /// Proposes the oldest batch if it can, and returns whether it did.
     pub(super) fn propose(&mut self, now: Instant) -> bool {
-        let (Some(member), Some(leadership)) = (&mut self.member, &mut self.leadership) else {
-            return false;
-        };
-        leadership.proposals_mut().propose(member, now)
+        self.raise_token_floor(now);
+        self.leadership.proposals_mut().propose(self.member, now)
     }
 
     /// Raises the fencing token floor to the wall clock once per term, so that a cluster restored
     /// from a backup doesn't repeat tokens. This needs protocol version 5, because nodes of version
     /// 4 could start a new epoch below the raised floor.
-    pub(super) fn raise_token_floor(&mut self, now: Instant) {
-        if self.replica().version().has_durable_log()
-            && self.leadership.as_mut().is_some_and(Leadership::take_token_floor_raise)
+    fn raise_token_floor(&mut self, now: Instant) {
+        if self.member.replica.version().has_durable_log()
+            && self.leadership.take_token_floor_raise()
         {
-            let floor = self.settings.bootstrap.clock_floor(now);
+            let floor = self.process.settings.bootstrap.clock_floor(now);
             self.enqueue(Command::RaiseTokenFloor { floor });
         }
     }
 
-    /// Ends an open connection.
-    pub(super) fn end_session(
-        &mut self,
-        sessions: &mut Sessions,
-        session: SessionId,
-        reason: EndReason,
-        now: Instant,
-    ) {
-        self.drop_waiters(sessions, session, now);
-        sessions.end(session, reason);
-    }
-
-    /// Revokes the lock of a request whose client will never use it. If this node isn't the leader,
-    /// it asks the leader to do so.
+    /// Revokes the lock of a request whose client will never use it. The node remembers the request
+    /// until that is applied, in case it loses the leadership first.
     pub(super) fn abandon(&mut self, orphan: Orphan) {
-        debug_assert!(self.member.is_some(), "only a member has had requests");
-        let Some(member) = &mut self.member else { return };
-        member.replica.orphans_mut().add(orphan);
-        if self.is_leader() {
-            self.end_orphan(orphan);
-        } else {
-            mark!(FollowerReportsOrphan);
-            self.reports.send_soon();
-        }
+        self.member.replica.orphans_mut().add(orphan);
+        self.end_orphan(orphan);
     }
 
     /// Proposes to revoke an orphan's grant by its token, or to withdraw the request if the token
@@ -377,7 +424,7 @@ impl Node {
     pub(super) fn end_orphan(&mut self, Orphan { owner, token }: Orphan) {
         if token > 0 {
             self.enqueue(Command::Reclaim { owner, token });
-        } else if self.supports_withdrawals() {
+        } else if self.member.replica.version().has_withdrawals() {
             self.enqueue(Command::Withdraw { owner, target: owner });
         }
     }
@@ -385,7 +432,7 @@ impl Node {
     /// Proposes to end the orphaned requests that a node has reported. Skipping them while busy is
     /// safe, because the node keeps reporting them until they have ended.
     pub(super) fn end_reported_orphans(&mut self, orphans: &[Orphan]) {
-        if self.may_propose_more() {
+        if self.process.may_propose_more(self.leadership) {
             // Older nodes also report the internal lock that implements the wait for old leases,
             // which must not be revoked.
             orphans.iter().copied().filter(had_client).for_each(|orphan| self.end_orphan(orphan));

@@ -1,5 +1,6 @@
 //! Gives the simulation access to a node's private state.
 
+use super::process::Process;
 use super::{Node, NodeSettings};
 use crate::cluster::health::peers::Peers;
 use crate::cluster::leader::hand_over::HandOver;
@@ -11,8 +12,14 @@ use crate::cluster::membership::lineage::Lineages;
 use crate::cluster::membership::member::Member;
 use crate::peer::ids::{GroupId, Incarnation};
 use crate::peer::message::DrainOrder;
-use ticketing_lock_core::Command;
+use std::sync::LazyLock;
+use ticketing_lock_core::{Command, TableLimits};
 use ticketing_raft_log::{NodeId, RaftLog};
+
+/// What the simulation's checks see of a joining process, so that they needn't treat it specially.
+static EMPTY_REPLICA: LazyLock<Replica> = LazyLock::new(|| {
+    Replica::new([0; 16], TableLimits { key_count_max: 1, waiters_per_key_max: 1 })
+});
 
 pub(crate) struct View<'a> {
     pub(crate) settings: &'a NodeSettings,
@@ -38,35 +45,37 @@ pub(crate) struct ViewMut<'a> {
 
 pub(crate) fn view(node: &Node) -> View<'_> {
     View {
-        settings: &node.settings,
-        group: node.member.as_ref().map_or(GroupId(0), |member| member.epoch.group()),
-        drain_order: node.drain.order(),
-        bootstrap: &node.bootstrap,
-        lineages: &node.lineages,
-        versions: &node.versions,
-        log: node.log(),
-        replica: node.replica(),
-        leader_slot: node.leader_slot,
-        leadership: node.leadership.as_ref(),
-        hand_over: &node.hand_over,
-        peers: &node.peers,
-        is_up_to_date: node.is_up_to_date(),
+        settings: &node.process.settings,
+        group: node.standing.member().map_or(GroupId(0), |member| member.epoch.group()),
+        drain_order: node.process.drain.order(),
+        bootstrap: &node.process.bootstrap,
+        lineages: &node.process.lineages,
+        versions: &node.process.versions,
+        log: node.standing.log(),
+        replica: node.standing.replica().unwrap_or_else(|| &EMPTY_REPLICA),
+        leader_slot: node.standing.leader_slot(),
+        leadership: node.standing.leadership(),
+        hand_over: &node.process.hand_over,
+        peers: &node.process.peers,
+        is_up_to_date: !node.is_first_entry_pending(),
     }
 }
 
 pub(crate) fn view_mut(node: &mut Node) -> ViewMut<'_> {
-    let Node { versions, member, hand_over, .. } = node;
-    ViewMut { versions, member: member.as_mut(), hand_over }
+    let Process { versions, hand_over, .. } = &mut node.process;
+    ViewMut { versions, member: node.standing.member_mut(), hand_over }
 }
 
 pub(crate) const fn report_soon(node: &mut Node) {
-    node.reports.send_soon();
+    node.process.reports.send_soon();
 }
 
 pub(crate) fn enqueue(node: &mut Node, command: Command<'_>) {
-    node.enqueue(command);
+    if let Some(mut leader) = node.as_leader() {
+        leader.enqueue(command);
+    }
 }
 
 pub(crate) fn send_admitted(node: &mut Node, incarnation: Incarnation, id: NodeId) {
-    node.send_admitted(id.slot(), incarnation, id);
+    node.as_leader().expect("leads").send_admitted(id.slot(), incarnation, id);
 }

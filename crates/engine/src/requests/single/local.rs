@@ -137,8 +137,8 @@ impl Inspect for Local {
         &self.table
     }
 
-    fn key_log(&mut self) -> &mut KeyLog {
-        &mut self.key_log
+    fn key_log(&mut self) -> Option<&mut KeyLog> {
+        Some(&mut self.key_log)
     }
 
     fn identify_holders(&mut self, sessions: &Sessions) {
