@@ -36,7 +36,7 @@ aarch64() {
   # AWS-LC must not detect the processor's features, or it would use RNDR. .cargo/config.toml has the reason.
   local server="$CROSS/aarch64-unknown-linux-musl/ticketing-server"
   grep --quiet _RAND_bytes "$server" || { echo "the server has no symbols of AWS-LC"; return 1; }
-  ! grep --quiet OPENSSL_cpuid_setup "$server" || { echo "AWS-LC was built without OPENSSL_STATIC_ARMCAP"; return 1; }
+  ! grep --quiet _handle_cpu_env "$server" || { echo "AWS-LC was built without OPENSSL_STATIC_ARMCAP"; return 1; }
 
   mkdir "$work/qemu"
   for program in ticketing ticketing-server; do
