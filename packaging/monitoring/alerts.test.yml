@@ -532,6 +532,110 @@ tests:
             value: 1
       - { expr: *firing, eval_time: 9m, exp_samples: [] }
 
+  - name: one application is locked out, while other clients stay connected
+    interval: 1m
+    input_series:
+      # A wrong token. The other application is still connected to one node.
+      - series: ticketing_token_connections{job="ticketing-a", instance="a0", application="shop", token="a"}
+        values: 2x59 0x9 2x9
+      - series: ticketing_token_connections{job="ticketing-a", instance="a0", application="billing", token="a"}
+        values: 1x59 0x19
+      - series: ticketing_token_connections{job="ticketing-a", instance="a1", application="billing", token="a"}
+        values: 1x79
+      - series: ticketing_handshakes_total{job="ticketing-a", instance="a0", outcome="wrong_token"}
+        values: 0x59 9+9x9 90x9
+      # The application was deleted from the rights file, and its clients fail on TLS.
+      - series: ticketing_token_connections{job="ticketing-b", instance="b0", application="shop", token="a"}
+        values: 2x59 stale
+      - series: ticketing_handshakes_total{job="ticketing-b", instance="b0", outcome="tls_failed"}
+        values: 0x59 9+9x9 90x9
+      # A known false alarm: the application was stopped on purpose, while a scanner keeps knocking.
+      - series: ticketing_token_connections{job="ticketing-c", instance="c0", application="shop", token="a"}
+        values: 2x59 0x9 2x9
+      - series: ticketing_handshakes_total{job="ticketing-c", instance="c0", outcome="wrong_token"}
+        values: 0+1x79
+      - series: ticketing_connections{job="ticketing-a", instance="a0"}
+        values: 1x200
+      - series: ticketing_connections{job="ticketing-b", instance="b0"}
+        values: 1x200
+      - series: ticketing_connections{job="ticketing-c", instance="c0"}
+        values: 1x200
+    promql_expr_test:
+      - { expr: *firing, eval_time: 64m, exp_samples: [] }
+      - expr: *firing
+        eval_time: 66m
+        exp_samples:
+          - labels: '{alertname="TicketingApplicationLockedOut", severity="warning", job="ticketing-a", application="shop"}'
+            value: 1
+          - labels: '{alertname="TicketingApplicationLockedOut", severity="warning", job="ticketing-b", application="shop"}'
+            value: 1
+          - labels: '{alertname="TicketingApplicationLockedOut", severity="warning", job="ticketing-c", application="shop"}'
+            value: 1
+      - { expr: *firing, eval_time: 73m, exp_samples: [] }
+
+  - name: failed handshakes and absent applications that lock nobody out
+    interval: 1m
+    input_series:
+      # A port scanner.
+      - series: ticketing_token_connections{job="ticketing-a", instance="a0", application="shop", token="a"}
+        values: 2x90
+      - series: ticketing_handshakes_total{job="ticketing-a", instance="a0", outcome="tls_failed"}
+        values: 0+9x90
+      # A stale cron job, whose application was never connected for long.
+      - series: ticketing_token_connections{job="ticketing-b", instance="b0", application="reports", token="a"}
+        values: 0x29 1 0x60
+      - series: ticketing_handshakes_total{job="ticketing-b", instance="b0", outcome="wrong_token"}
+        values: 0+1x90
+      # A stopped application, and a single stray connection.
+      - series: ticketing_token_connections{job="ticketing-c", instance="c0", application="shop", token="a"}
+        values: 2x59 0x30
+      - series: ticketing_handshakes_total{job="ticketing-c", instance="c0", outcome="wrong_token"}
+        values: 0x62 1x27
+      # A rotation, in which a forgotten client keeps the old token.
+      - series: ticketing_token_connections{job="ticketing-d", instance="d0", application="shop", token="a"}
+        values: 2x59 0x30
+      - series: ticketing_token_connections{job="ticketing-d", instance="d0", application="shop", token="b"}
+        values: 0x59 2x30
+      - series: ticketing_handshakes_total{job="ticketing-d", instance="d0", outcome="wrong_token"}
+        values: 0x59 9+9x30
+      - series: ticketing_connections{job="ticketing-a", instance="a0"}
+        values: 1x200
+      - series: ticketing_connections{job="ticketing-b", instance="b0"}
+        values: 1x200
+      - series: ticketing_connections{job="ticketing-c", instance="c0"}
+        values: 1x200
+      - series: ticketing_connections{job="ticketing-d", instance="d0"}
+        values: 1x200
+    promql_expr_test:
+      - { expr: 'count_over_time(ALERTS{alertstate="firing"}[90m])', eval_time: 90m, exp_samples: [] }
+
+  - name: acquires keep failing behind a long hold
+    interval: 1m
+    input_series:
+      # A hung job, or home-made standbys that loop over short waits, which is a known false alarm.
+      - series: ticketing_blocked_acquires_total{job="ticketing-a", instance="a0"}
+        values: 0+14x15 210x9
+      # A long job with one caller a minute, a burst, and a crowded job of five minutes.
+      - series: ticketing_blocked_acquires_total{job="ticketing-b", instance="b0"}
+        values: 0+1x25
+      - series: ticketing_blocked_acquires_total{job="ticketing-c", instance="c0"}
+        values: 0 500x24
+      - series: ticketing_blocked_acquires_total{job="ticketing-d", instance="d0"}
+        values: 0+60x5 300x19
+      # Standbys and tries time out without being counted as blocked.
+      - series: ticketing_acquires_total{job="ticketing-e", instance="e0", outcome="timed_out"}
+        values: 0+60x25
+      - series: ticketing_blocked_acquires_total{job="ticketing-e", instance="e0"}
+        values: 0x25
+    promql_expr_test:
+      - { expr: *firing, eval_time: 10m, exp_samples: [] }
+      - expr: *firing
+        eval_time: 12m
+        exp_samples:
+          - labels: '{alertname="TicketingKeyBlocked", severity="warning", job="ticketing-a"}'
+            value: 1
+      - { expr: *firing, eval_time: 18m, exp_samples: [] }
+
   - name: an I/O thread is nearly always busy
     interval: 1m
     input_series:

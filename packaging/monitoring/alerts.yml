@@ -100,6 +100,23 @@ groups:
           summary: "No client can connect to {{ $labels.job }}: every handshake is failing on TLS or authentication."
           runbook_url: https://ticketing.example/ticketing/blob/main/docs/src/runbooks.md#ticketingclientslockedout
 
+      # A refused handshake names no application, so look for one that is usually connected and now is not.
+      - alert: TicketingApplicationLockedOut
+        expr: |
+          avg_over_time(
+            (sum by (cluster, namespace, job, application) (ticketing_token_connections{application!=""}) > bool 0)[1d:5m]
+          ) > 0.5
+          unless sum by (cluster, namespace, job, application) (ticketing_token_connections) > 0
+          and on (cluster, namespace, job) sum by (cluster, namespace, job) (
+            rate(ticketing_handshakes_total{outcome=~"certificate_refused|tls_failed|wrong_token"}[2m])
+          ) > 0
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The application {{ $labels.application }} has no connection to {{ $labels.job }}, and handshakes are failing on TLS or authentication."
+          runbook_url: https://ticketing.example/ticketing/blob/main/docs/src/runbooks.md#ticketingapplicationlockedout
+
       - alert: TicketingNodeDown
         expr: |
           up{job=~".*ticketing.*"} == 0
@@ -197,6 +214,16 @@ groups:
         annotations:
           summary: "The I/O threads on {{ $labels.instance }} in {{ $labels.job }} are nearly always busy."
           runbook_url: https://ticketing.example/ticketing/blob/main/docs/src/runbooks.md#ticketingthreadsbusy
+
+      # Standbys and tries are not counted, and one caller a minute stays below the threshold.
+      - alert: TicketingKeyBlocked
+        expr: sum by (cluster, namespace, job) (increase(ticketing_blocked_acquires_total[2m])) > 5
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Acquires in {{ $labels.job }} keep failing behind a long hold, whose holder may have hung."
+          runbook_url: https://ticketing.example/ticketing/blob/main/docs/src/runbooks.md#ticketingkeyblocked
 
       # With `unless`, the first condition decides alone if there were no grants yesterday.
       - alert: TicketingWaitsGrowing

@@ -12,6 +12,12 @@ use std::cmp::Reverse;
 use ticketing_lock_core::{Contention, Holder, Instant};
 use ticketing_wire_codec::limits::{KEY_SIZE_BYTES_MAX, WAIT_SECONDS_MAX};
 
+/// Whether this is a round of a long wait, whose requests routinely time out and are resent. The
+/// protocol doesn't mark those requests, but they ask for the maximum wait.
+pub(super) fn is_long_wait(contention: Contention) -> bool {
+    contention.wait_seconds == Some(WAIT_SECONDS_MAX)
+}
+
 /// The failed acquires of one key in one period.
 #[derive(Debug)]
 pub struct BusyKey {
@@ -87,9 +93,7 @@ impl Default for BusyKeys {
 impl BusyKeys {
     #[inline(never)]
     pub(crate) fn record(&mut self, key: &[u8], contention: Contention) {
-        // Ignore long waits, whose requests routinely time out and are resent. The protocol doesn't
-        // mark those requests, but they ask for the maximum wait.
-        if contention.wait_seconds == Some(WAIT_SECONDS_MAX) {
+        if is_long_wait(contention) {
             return;
         }
         if let Some(known) = self.keys.iter_mut().find(|known| known.key() == key) {

@@ -1,6 +1,7 @@
 //! What an engine counts. Single servers and clusters both count the lock table's events here.
 
 use super::busy::BusyCounts;
+use super::busy_keys::is_long_wait;
 use super::histogram::Histogram;
 use ticketing_lock_core::{Contention, Event, EventSink, ExpiredGrant};
 
@@ -31,6 +32,10 @@ pub struct Counters {
     /// Acquires that timed out, or were withdrawn while waiting.
     #[doc(hidden)]
     pub timed_out: u64,
+    /// Acquires that timed out or found the queue full behind a long hold, other than tries and the
+    /// rounds of long waits.
+    #[doc(hidden)]
+    pub blocked: u64,
     /// Waiters that were dropped because their connection closed, the server stopped or drained, or
     /// the leader changed.
     #[doc(hidden)]
@@ -131,6 +136,8 @@ impl<S: EventSink> EventSink for Counting<'_, S> {
     }
 
     fn contended(&mut self, key: &[u8], contention: Contention) {
+        let is_behind_hold = contention.holder.is_some_and(|holder| holder.is_long_hold);
+        self.0.blocked += u64::from(is_behind_hold && !is_long_wait(contention));
         self.1.contended(key, contention);
     }
 }

@@ -38,3 +38,30 @@ fn requests_to_a_server_that_is_not_active_are_counted() {
     let unavailable = rig.engine.counters().unavailable;
     assert_eq!((unavailable.acquires, unavailable.releases), (2, 1));
 }
+
+#[test]
+fn only_callers_that_fail_behind_a_long_hold_count_as_blocked() {
+    let table = TableLimits { key_count_max: 9, waiters_per_key_max: 2 };
+    let mut rig = Rig::with_long_holds(&EngineSettings { table, ..settings() });
+    let (holder, caller) = (rig.open(), rig.open());
+    let held = granted(&rig.send(holder, &acquire(1, 0, 250, "a")), 1);
+
+    rig.send(caller, &acquire(1, 1, 9, "a"));
+    rig.pass(2 * SECOND);
+    assert_eq!(rig.send(caller, &[]), [timed_out(1)], "behind a plain lease");
+    rig.send(holder, &renew(2, held, "a"));
+    assert_eq!(rig.send(caller, &acquire(2, 0, 9, "a")), [timed_out(2)], "a try");
+    for round in 3..5 {
+        rig.send(caller, &acquire(round, 255, 9, "a"));
+        rig.pass(256 * SECOND);
+        assert_eq!(rig.send(caller, &[]), [timed_out(round)], "a standby");
+        assert_eq!(rig.send(holder, &renew(round, held, "a")), [renewed(round)]);
+    }
+    assert_eq!(rig.engine.counters().blocked, 0);
+
+    let crowd: Vec<_> = (5..8).flat_map(|request| acquire(request, 1, 9, "a")).collect();
+    assert_eq!(rig.send(caller, &crowd), [busy(7)]);
+    assert_eq!(rig.engine.counters().blocked, 1);
+    rig.pass(2 * SECOND);
+    assert_eq!(rig.engine.counters().blocked, 3);
+}

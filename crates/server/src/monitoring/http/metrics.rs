@@ -119,6 +119,8 @@ impl Metrics {
         ];
 
         self.counter("acquires_total", "Completed acquires.").by("outcome", acquires);
+        self.counter("blocked_acquires_total", "Acquires that failed behind a long hold.")
+            .set(counters.blocked);
         self.counter("releases_total", "Releases that were answered.").by("outcome", releases);
         self.counter("lease_restarts_total", "Lease renewals that were answered.")
             .by("outcome", renewals);

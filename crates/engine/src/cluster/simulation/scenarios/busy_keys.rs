@@ -2,7 +2,7 @@
 
 use crate::cluster::simulation::world::Simulation;
 use crate::cluster::simulation::world::caller::{Caller, KEY};
-use crate::requests::tests::acquire;
+use crate::requests::tests::{acquire, renew};
 
 /// Longer than a wait or a period of the report, on any clock.
 const STEP_MICROSECONDS: u64 = 7_000_000;
@@ -27,5 +27,19 @@ fn only_the_leader_reports_a_busy_key() {
         }
         let leader = simulation.leader().expect("a leader");
         assert_eq!(reports, [(leader, 8, Some(held.get()))], "reports of the busy key");
+    }
+}
+
+#[test]
+fn only_the_leader_counts_acquires_that_a_long_hold_has_blocked() {
+    let mut simulation = Simulation::idle_with_directories(1, 3);
+    let held = simulation.try_key().expect("it is free");
+    Caller::send(&mut simulation, &[renew(1, held, KEY), acquire(2, 1, 9, KEY)].concat());
+    simulation.run(STEP_MICROSECONDS);
+
+    let leader = simulation.leader().expect("a leader");
+    for slot in simulation.all_slots() {
+        let counters = simulation.running(slot).expect("it runs").engine.counters();
+        assert_eq!(counters.blocked, u64::from(slot == leader), "slot {slot}");
     }
 }
