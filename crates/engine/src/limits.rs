@@ -241,6 +241,10 @@ pub const EXPIRY_LOG_COUNT_MAX: usize = 100;
 /// leases expire on purpose does not hide the expiries of other clients.
 pub const EXPIRY_LOG_PER_SESSION_COUNT_MAX: usize = 10;
 
+/// Maximum number of grants and ends that wait to be logged; further ones are dropped and counted.
+/// This absorbs a burst, but is small enough that no line is logged more than about 0.5 s late.
+pub const GRANT_LOG_RECORD_COUNT_MAX: usize = 8_192;
+
 /// A node is not ready while it has more committed entries than this left to apply. A leader also
 /// won't step down automatically for a follower that is further behind than this.
 pub const READY_LAG_ENTRIES_MAX: u64 = 1_000;

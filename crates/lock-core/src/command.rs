@@ -242,6 +242,21 @@ pub struct Contention {
     pub holder: Option<Holder>,
 }
 
+/// How a grant has begun or ended.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum GrantChange {
+    /// A request of this session now holds the keys.
+    Granted(SessionId),
+    /// Ended by [`Command::Release`].
+    Released,
+    /// Ended because the lease ran out.
+    Expired,
+    /// Ended by [`Command::Withdraw`].
+    Withdrawn,
+    /// Ended by [`Command::Reclaim`].
+    Revoked,
+}
+
 /// Receives the events of a command, in order.
 pub trait EventSink {
     /// Handles one event.
@@ -263,6 +278,15 @@ pub trait EventSink {
     /// Reports that an acquire timed out waiting for the key or found its queue full, for logging.
     /// Acquires with a wait of 0 and withdrawn waiters aren't reported.
     fn contended(&mut self, _key: &[u8], _contention: Contention) {}
+
+    /// Reports that the grant with this token has begun or ended, for logging. An end is reported
+    /// before the grants that it causes. `keys` looks up the grant's keys, if the sink needs them.
+    fn grant_changed<'k, K>(&mut self, _token: u64, _change: GrantChange, _keys: impl FnOnce() -> K)
+    where
+        Self: Sized,
+        K: IntoIterator<Item = &'k [u8]>,
+    {
+    }
 }
 
 impl<F: FnMut(Event)> EventSink for F {

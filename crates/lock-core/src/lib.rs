@@ -32,8 +32,8 @@ mod table;
 mod time;
 
 pub use command::{
-    Command, Contention, Event, EventSink, ExpiredGrant, Holder, Owner, RefusedReason, SessionId,
-    TableLimits,
+    Command, Contention, Event, EventSink, ExpiredGrant, GrantChange, Holder, Owner, RefusedReason,
+    SessionId, TableLimits,
 };
 pub use snapshot::Stored;
 pub use snapshot::decode::SnapshotFault;

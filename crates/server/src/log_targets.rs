@@ -21,6 +21,8 @@ pub(crate) const DURABLE: &str = "ticketing_server::net::persist::durable";
 /// about busy keys use it too.
 pub(crate) const EXPIRIES: &str = "ticketing_server::net::observe::expiries";
 pub(crate) const FROZEN: &str = "ticketing_server::net::observe::frozen";
+/// The grants of `TICKETING_LOG_GRANTS`. That setting turns this target on.
+pub(crate) const GRANTS: &str = "ticketing_server::net::observe::grants";
 pub(crate) const HTTP_CONNECTIONS: &str = "ticketing_server::net::observe::http::connections";
 pub(crate) const LISTENER: &str = "ticketing_server::net::transport::listener";
 pub(crate) const MEMORY: &str = "ticketing_server::os::memory";

@@ -167,7 +167,7 @@ fn run(
     let log = Log::start(Style::of_stderr(settings.log_format)).map_err(|error| {
         format!("cannot start logging: {error}; raise the process and open file limits")
     })?;
-    let filtered = tracing_subscriber::registry().with(settings.log.targets());
+    let filtered = tracing_subscriber::registry().with(settings.log_targets());
     let lines = fmt::layer().with_writer(log.clone());
     match settings.log_format {
         LogFormat::Text => filtered.with(lines).init(),

@@ -126,8 +126,15 @@ pub(super) const OF_CLUSTER: &[Mutant] = &[
         name: "follower-logs-busy-keys",
         package: ENGINE,
         file: "cluster/log/replica.rs",
-        right: "«is_own».then_some(key_log)",
-        wrong: "true",
+        right: "log: key_log, «is_own»",
+        wrong: "is_own: true",
+    },
+    Mutant {
+        name: "snapshot-hides-missed-grants",
+        package: ENGINE,
+        file: "cluster/log/replica.rs",
+        right: "«self.key_log.table_replaced()»",
+        wrong: "()",
     },
     Mutant {
         name: "replicated-timeout-not-logged",

@@ -25,9 +25,8 @@ pub(crate) enum Admission {
 pub(crate) trait Inspect {
     fn table(&self) -> &LockTable;
 
-    /// The expired locks and busy keys that are waiting to be logged. `None` on a node that isn't a
-    /// member yet.
-    fn key_log(&mut self) -> Option<&mut KeyLog>;
+    /// The expired locks, busy keys and grants that are waiting to be logged.
+    fn key_log(&mut self) -> &mut KeyLog;
 
     /// See [`KeyLog::identify`].
     fn identify_holders(&mut self, sessions: &Sessions);

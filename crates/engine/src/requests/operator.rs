@@ -6,6 +6,7 @@ use super::sessions::clients::{Client, ClientInfo};
 use super::sessions::holders::Holders;
 use super::statistics::busy_keys::BusyKey;
 use super::statistics::expiries::ExpiryReport;
+use super::statistics::grants::{GrantLog, GrantRecord};
 use std::net::SocketAddr;
 use std::time::Duration;
 use ticketing_lock_core::{Instant, LockTable, SessionId};
@@ -29,7 +30,7 @@ impl<L: Locks> Engine<L> {
     /// that has ended it. Must be called regularly.
     #[doc(hidden)]
     pub fn take_expiries(&mut self, now: Instant) -> ExpiryReport {
-        self.locks.key_log().map(|log| log.expiries.take(now)).unwrap_or_default()
+        self.locks.key_log().expiries.take(now)
     }
 
     /// Takes the busy keys that should be logged now. A key is busy if acquires for it timed out or
@@ -38,7 +39,22 @@ impl<L: Locks> Engine<L> {
     #[doc(hidden)]
     pub fn take_busy_keys(&mut self, now: Instant) -> Vec<BusyKey> {
         self.locks.identify_holders(&self.sessions);
-        self.locks.key_log().map(|log| log.busy_keys.take(now)).unwrap_or_default()
+        self.locks.key_log().busy_keys.take(now)
+    }
+
+    /// Begins to record the grants of the keys with these prefixes, and their ends. An empty prefix
+    /// matches every key.
+    #[doc(hidden)]
+    pub fn log_grants<'a>(&mut self, prefixes: impl IntoIterator<Item = &'a str>) {
+        self.locks.key_log().grants = Some(Box::new(GrantLog::new(prefixes)));
+    }
+
+    /// Moves at most `count_max` of the records that [`Self::log_grants`] has asked for to `out`.
+    /// Returns how many records were dropped because this wasn't called often enough.
+    #[doc(hidden)]
+    pub fn take_grants(&mut self, count_max: usize, out: &mut Vec<GrantRecord>) -> u64 {
+        self.locks.identify_holders(&self.sessions);
+        self.locks.key_log().grants.as_mut().map_or(0, |log| log.take(count_max, out))
     }
 
     /// Takes the frozen clients that have to be logged because their waiters were skipped, each

@@ -1,7 +1,7 @@
 //! How a request enters the table: it is refused, granted or queued.
 
 use super::{FastPath, LockTable};
-use crate::command::{Event, EventSink, RefusedReason, Request};
+use crate::command::{Event, EventSink, GrantChange, RefusedReason, Request};
 use crate::limits::{
     KEY_COUNT_MAX, KEY_SIZE_BYTES_MAX, LEASE_SECONDS_MAX, NODE_COUNT_MAX, SET_KEY_COUNT_MAX,
     WAITERS_PER_KEY_MAX,
@@ -180,6 +180,8 @@ impl LockTable {
         let token = self.begin_holding(index);
         let Node { owner, key_count, lease_seconds, .. } = *self.store.nodes().get(index);
         self.emit(Event::Granted { owner, token, key_count, lease_seconds }, events);
+        let change = GrantChange::Granted(owner.session);
+        events.grant_changed(token, change, || self.store.keys_of(index));
     }
 
     /// Makes the request the holder of its keys, and returns its new token.

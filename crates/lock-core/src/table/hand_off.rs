@@ -5,7 +5,9 @@ use core::time::Duration;
 use super::acquire::are_well_formed;
 use super::history::Change;
 use super::{FastPath, LockTable};
-use crate::command::{Event, EventSink, ExpiredGrant, Owner, RefusedReason, SessionId};
+use crate::command::{
+    Event, EventSink, ExpiredGrant, GrantChange, Owner, RefusedReason, SessionId,
+};
 use crate::store::holds::Hold;
 use crate::store::node::{NIL, Node, State};
 use crate::time::Instant;
@@ -62,7 +64,7 @@ impl LockTable {
             }
             Some(grant) => {
                 self.emit(Event::Released { owner }, events);
-                self.end_grant(grant, events);
+                self.end_grant(grant, GrantChange::Released, events);
             }
         }
     }
@@ -125,14 +127,14 @@ impl LockTable {
         };
         events.expired(self.store.keys().bytes(entry), expired);
         self.emit(Event::Expired { token }, events);
-        self.end_grant(grant, events);
+        self.end_grant(grant, GrantChange::Expired, events);
     }
 
     pub(super) fn reclaim(&mut self, owner: Owner, token: u64, events: &mut impl EventSink) {
         if let Some(grant) = self.store.find_grant(owner, token) {
             self.history.change(Change::Reclaimed, token);
             events.reclaimed();
-            self.end_grant(grant, events);
+            self.end_grant(grant, GrantChange::Revoked, events);
         }
     }
 
@@ -146,7 +148,7 @@ impl LockTable {
         self.store.index_all_grants();
         while let Some(grant) = self.store.grant_of(target) {
             self.history.change(Change::Withdrawn, self.store.nodes().get(grant).number);
-            self.end_grant(grant, events);
+            self.end_grant(grant, GrantChange::Withdrawn, events);
         }
         self.emit(Event::Withdrawn { owner }, events);
     }
@@ -230,9 +232,11 @@ impl LockTable {
         self.end_waiter(waiter, events);
     }
 
-    fn end_grant(&mut self, grant: u32, events: &mut impl EventSink) {
+    fn end_grant(&mut self, grant: u32, how: GrantChange, events: &mut impl EventSink) {
         self.export_before_change(grant);
-        assert!(self.store.nodes().get(grant).state == State::Holding);
+        let Node { state, number: token, .. } = *self.store.nodes().get(grant);
+        assert!(state == State::Holding);
+        events.grant_changed(token, how, || self.store.keys_of(grant));
         events.held(self.store.held_nanoseconds(grant, self.clock));
         self.store.stop_holding(grant);
         self.leave_queues(grant, events);

@@ -16,7 +16,7 @@ mod snapshots;
 pub use inspect::{KeyState, Lease, QueuePlace, Waiter};
 pub use load::Loader;
 
-use crate::command::{Command, Event, EventSink, Request, TableLimits};
+use crate::command::{Command, Event, EventSink, GrantChange, Request, TableLimits};
 use crate::snapshot::export::Export;
 use crate::store::Store;
 use crate::store::node::{Node, State};
@@ -104,6 +104,7 @@ impl LockTable {
                     FastPath::Done(token) => {
                         let granted = Event::Granted { owner, token, key_count: 1, lease_seconds };
                         self.emit(granted, events);
+                        events.grant_changed(token, GrantChange::Granted(owner.session), || [key]);
                     }
                     FastPath::Unfinished(admitted) => {
                         self.finish_acquire(request, &[key], admitted, events);
@@ -114,6 +115,7 @@ impl LockTable {
                 FastPath::Done(held_nanoseconds) => {
                     self.emit(Event::Released { owner }, events);
                     events.held(held_nanoseconds);
+                    events.grant_changed(token, GrantChange::Released, || [key]);
                 }
                 FastPath::Unfinished(grant) => self.finish_release(owner, grant, &[key], events),
             },

@@ -29,6 +29,7 @@ pub(crate) const COMPARED: &[Compared] = &[
     internal("removed_token_grace", Number::Plain(grace_seconds)),
     internal("operator_tokens", Number::Keyed(|own| own.hash_of_operator_tokens())),
     internal("auto_step_down", Number::Plain(|settings| settings.auto_step_down.into())),
+    internal("log_grants", Number::Keyed(|own| own.hash_of_logged_keys())),
 ];
 /// Domain separation prefix. No peer handshake message starts with it, so the hash of a setting
 /// can't be used as an authentication proof.
@@ -105,6 +106,11 @@ impl OwnSettings {
     fn hash_of_operator_tokens(&self) -> blake3::Hash {
         let forms = self.operators.iter().flat_map(OperatorTokens::ids);
         hash_set(forms.map(blake3::Hash::from_bytes))
+    }
+
+    fn hash_of_logged_keys(&self) -> blake3::Hash {
+        let prefixes = self.settings.log_grants.iter().flat_map(|keys| keys.prefixes());
+        hash_set(prefixes.map(|prefix| blake3::hash(prefix.as_bytes())))
     }
 
     fn hash_of_rights(&mut self) -> blake3::Hash {

@@ -41,6 +41,7 @@ use ticketing_engine::requests::sessions::clients::ClientInfo;
 use ticketing_engine::requests::sessions::holders::Holders;
 use ticketing_engine::requests::statistics::busy_keys::BusyKey;
 use ticketing_engine::requests::statistics::expiries::ExpiryReport;
+use ticketing_engine::requests::statistics::grants::GrantRecord;
 use ticketing_engine::requests::{
     Backlog, Counters, Durability, Engine, FinalState, Outgoing, Persisted, Turn,
 };
@@ -259,6 +260,16 @@ impl Shared {
     /// Takes the busy keys that have to be logged.
     pub(crate) fn take_busy_keys(&self) -> Vec<BusyKey> {
         either!(&mut self.lock().engine, |engine| engine.take_busy_keys(self.clock.now()))
+    }
+
+    /// See [`Engine::log_grants`].
+    pub(crate) fn log_grants<'a>(&self, prefixes: impl Iterator<Item = &'a str>) {
+        either!(&mut self.lock().engine, |engine| engine.log_grants(prefixes));
+    }
+
+    /// See [`Engine::take_grants`].
+    pub(crate) fn take_grants(&self, count_max: usize, out: &mut Vec<GrantRecord>) -> u64 {
+        either!(&mut self.lock().engine, |engine| engine.take_grants(count_max, out))
     }
 
     /// Takes the unresponsive clients that were skipped in a queue and have yet to be logged, each

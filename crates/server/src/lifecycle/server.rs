@@ -13,6 +13,7 @@ use crate::driver::{Shared, most_keys};
 use crate::limits::{HANDSHAKE_TIME_MAX, LINGER_TIME_MAX};
 use crate::log_targets;
 use crate::monitoring::drains::DrainLog;
+use crate::monitoring::grants::GrantLogger;
 use crate::monitoring::http::{self, Http};
 use crate::monitoring::status::Status;
 use crate::monitoring::{busy_keys, expiries, frozen};
@@ -45,6 +46,7 @@ pub struct Server {
     admin: Option<Admin>,
     http: Option<Http>,
     reload: Reload,
+    grants: Option<GrantLogger>,
     listeners: Vec<TcpListener>,
     addresses: Vec<SocketAddr>,
 }
@@ -104,6 +106,7 @@ impl Server {
             (error, _) => error,
         };
         let (shared, role) = Role::build(settings, &mut files, ports, clock).map_err(locate)?;
+        let grants = settings.log_grants.as_ref().map(|keys| GrantLogger::start(&shared, keys));
         let (mode, fingerprint) = role.identity();
         let acceptor = Arc::new(ClientAcceptor {
             shared,
@@ -121,7 +124,17 @@ impl Server {
         let reload = Reload::start(files, warnings).map_err(StartError::Thread)?;
         let http = http.map(|listener| Http::start(listener, &acceptor.shared, reload.status()));
         let http = http.transpose().map_err(StartError::Thread)?;
-        Ok(Self { acceptor, unauthenticated, role, admin, http, reload, listeners, addresses })
+        Ok(Self {
+            acceptor,
+            unauthenticated,
+            role,
+            admin,
+            http,
+            reload,
+            grants,
+            listeners,
+            addresses,
+        })
     }
 
     /// The addresses on which the server listens for clients. Port 0 is replaced by the actual
@@ -169,7 +182,7 @@ impl Server {
     /// [`SHUTDOWN_TIME_MAX`](crate::limits::SHUTDOWN_TIME_MAX). A durable server or node may need
     /// more time afterwards for its last disk writes.
     pub async fn serve(self, stop: impl Future<Output = ()>) -> End {
-        let Self { acceptor, unauthenticated, role, admin, reload, listeners, .. } = self;
+        let Self { acceptor, unauthenticated, role, admin, reload, grants, listeners, .. } = self;
         let shared = Arc::clone(&acceptor.shared);
         // Every session holds a sender, so the channel closes when all sessions have ended.
         let (open, all_ended) = mpsc::channel::<()>(1);
@@ -238,6 +251,9 @@ impl Server {
         workers.shutdown().await;
         unauthenticated.displace_all();
         stopping.finish(shared, all_ended, &acceptor.lingering).await;
+        if let Some(grants) = grants {
+            grants.finish().await;
+        }
         end
     }
 }

@@ -7,6 +7,7 @@ mod cut_off;
 pub(crate) mod drains;
 pub(crate) mod expiries;
 pub(crate) mod frozen;
+pub(crate) mod grants;
 pub(crate) mod http;
 mod io_threads;
 pub(crate) mod node_log;

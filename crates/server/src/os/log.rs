@@ -1,10 +1,12 @@
 //! Writes the log to standard error through a bounded queue and one thread.
 //!
 //! Logging never blocks, even if the reader hangs or the disk is full. Lines that do not fit into
-//! the queue or cannot be written are dropped, and a line in the log reports their number.
+//! the queue or cannot be written are dropped, and a line in the log reports their number. Lines
+//! about grants are dropped sooner and without such a report, since their own numbers show the gap.
 
 use super::log_style::Style;
-use crate::limits::LOG_SIZE_BYTES_MAX;
+use crate::limits::{GRANT_LOG_SIZE_BYTES_MAX, LOG_SIZE_BYTES_MAX};
+use crate::log_targets;
 use std::io::{self, Write};
 use std::mem;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -20,6 +22,11 @@ static DROPPED_LINE_COUNT: AtomicU64 = AtomicU64::new(0);
 /// The number of lines that were dropped since the start.
 pub(crate) fn dropped_line_count() -> u64 {
     DROPPED_LINE_COUNT.load(Ordering::Relaxed)
+}
+
+/// Adds to [`dropped_line_count`].
+pub(crate) fn count_dropped(line_count: u64) {
+    DROPPED_LINE_COUNT.fetch_add(line_count, Ordering::Relaxed);
 }
 
 #[derive(Clone)]
@@ -87,7 +94,7 @@ impl Log {
             state.is_writing = false;
             if !is_written {
                 state.waiting.missing_before += batch.total_count();
-                DROPPED_LINE_COUNT.fetch_add(batch.line_count, Ordering::Relaxed);
+                count_dropped(batch.line_count);
             }
             self.0.changed.notify_all();
         }
@@ -111,24 +118,33 @@ impl<'a> MakeWriter<'a> for Log {
     type Writer = LineWriter<'a>;
 
     fn make_writer(&'a self) -> LineWriter<'a> {
-        LineWriter { log: self, level: Level::INFO }
+        LineWriter { log: self, level: Level::INFO, is_grant: false }
     }
 
     fn make_writer_for(&'a self, event: &Metadata<'_>) -> LineWriter<'a> {
-        LineWriter { log: self, level: *event.level() }
+        let is_grant = event.target() == log_targets::GRANTS;
+        LineWriter { log: self, level: *event.level(), is_grant }
     }
 }
 
 pub(crate) struct LineWriter<'a> {
     log: &'a Log,
     level: Level,
+    is_grant: bool,
 }
 
 /// Each call of `write` takes one complete line, which is queued or dropped. It never fails.
 impl Write for LineWriter<'_> {
     fn write(&mut self, line: &[u8]) -> io::Result<usize> {
         let text = self.log.0.style.with_priority(self.level, line);
-        self.log.lock().waiting.push(&text);
+        let mut state = self.log.lock();
+        if self.is_grant && state.waiting.text.len() + text.len() > GRANT_LOG_SIZE_BYTES_MAX {
+            count_dropped(1);
+        } else {
+            state.waiting.push(&text);
+        }
+        drop(state);
+
         self.log.0.changed.notify_all();
         Ok(line.len())
     }
@@ -144,7 +160,7 @@ impl Batch {
     fn push(&mut self, line: &[u8]) {
         if self.missing_after > 0 || self.text.len() + line.len() > LOG_SIZE_BYTES_MAX {
             self.missing_after += 1;
-            DROPPED_LINE_COUNT.fetch_add(1, Ordering::Relaxed);
+            count_dropped(1);
         } else {
             self.append(line);
         }

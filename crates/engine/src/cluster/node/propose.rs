@@ -32,8 +32,8 @@ impl Inspect for Node {
         self.standing.table()
     }
 
-    fn key_log(&mut self) -> Option<&mut KeyLog> {
-        self.standing.member_mut().map(|member| member.replica.key_log())
+    fn key_log(&mut self) -> &mut KeyLog {
+        self.standing.key_log()
     }
 
     fn identify_holders(&mut self, sessions: &Sessions) {

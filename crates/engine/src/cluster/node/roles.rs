@@ -10,6 +10,7 @@ use crate::cluster::log::orphans::Orphans;
 use crate::cluster::log::replica::Replica;
 use crate::cluster::membership::member::Member;
 use crate::peer::version::Version;
+use crate::requests::statistics::key_log::KeyLog;
 use ticketing_lock_core::LockTable;
 use ticketing_raft_log::RaftLog;
 use ticketing_wire_codec::Slot;
@@ -18,8 +19,8 @@ use ticketing_wire_codec::Slot;
 #[allow(clippy::large_enum_variant, reason = "there is one, and a box would slow every request")]
 pub(super) enum Standing {
     /// The process is waiting to bootstrap the cluster or to be admitted. Operators see this table,
-    /// which stays empty.
-    Joining(LockTable),
+    /// which stays empty. The key log passes to the member's replica.
+    Joining(LockTable, KeyLog),
     Member(Member, Role),
 }
 
@@ -58,7 +59,7 @@ impl Standing {
     #[inline]
     pub(super) const fn member(&self) -> Option<&Member> {
         match self {
-            Self::Joining(_) => None,
+            Self::Joining(..) => None,
             Self::Member(member, _) => Some(member),
         }
     }
@@ -66,7 +67,7 @@ impl Standing {
     #[inline]
     pub(super) const fn member_mut(&mut self) -> Option<&mut Member> {
         match self {
-            Self::Joining(_) => None,
+            Self::Joining(..) => None,
             Self::Member(member, _) => Some(member),
         }
     }
@@ -74,7 +75,7 @@ impl Standing {
     #[inline]
     pub(super) const fn leadership(&self) -> Option<&Leadership> {
         match self {
-            Self::Joining(_) => None,
+            Self::Joining(..) => None,
             Self::Member(_, role) => role.leadership(),
         }
     }
@@ -92,8 +93,15 @@ impl Standing {
     #[inline]
     pub(super) const fn table(&self) -> &LockTable {
         match self {
-            Self::Joining(empty) => empty,
+            Self::Joining(empty, _) => empty,
             Self::Member(member, _) => member.replica.table(),
+        }
+    }
+
+    pub(super) const fn key_log(&mut self) -> &mut KeyLog {
+        match self {
+            Self::Joining(_, key_log) => key_log,
+            Self::Member(member, _) => member.replica.key_log(),
         }
     }
 
@@ -105,7 +113,7 @@ impl Standing {
 
     pub(super) fn leader_slot(&self) -> Option<u8> {
         match self {
-            Self::Joining(_) => None,
+            Self::Joining(..) => None,
             Self::Member(member, role) => role.leader_slot(member),
         }
     }

@@ -121,9 +121,22 @@ impl Local {
         command: Command<'_>,
         now: Instant,
     ) {
+        let (table, mut events) = self.table_and_sink(sessions, current, Cause::of(&command), now);
+        table.apply(command, now, &mut events);
+    }
+
+    /// Returns the lock table, and the sink that counts, logs and answers its events.
+    #[cfg_attr(not(debug_assertions), inline(always))]
+    fn table_and_sink<'a, 'o>(
+        &'a mut self,
+        sessions: &'a mut Sessions,
+        current: Option<&'a mut Current<'o>>,
+        cause: Cause,
+        now: Instant,
+    ) -> (&'a mut LockTable, Counting<'a, KeyLogging<'a, Replies<'a, 'o>>>) {
         let Self { table, counters, key_log, grants, .. } = self;
-        let replies = Replies::new(sessions, grants, current, Cause::of(&command), now);
-        table.apply(command, now, &mut Counting(counters, KeyLogging(Some(key_log), replies)));
+        let next = Replies::new(sessions, grants, current, cause, now);
+        (table, Counting(counters, KeyLogging { log: key_log, is_own: true, next }))
     }
 
     /// Whether the acquire will fail at once. See [`LockTable::refuses`].
@@ -137,8 +150,8 @@ impl Inspect for Local {
         &self.table
     }
 
-    fn key_log(&mut self) -> Option<&mut KeyLog> {
-        Some(&mut self.key_log)
+    fn key_log(&mut self) -> &mut KeyLog {
+        &mut self.key_log
     }
 
     fn identify_holders(&mut self, sessions: &Sessions) {
@@ -230,10 +243,8 @@ impl Locks for Local {
     }
 
     fn drop_waiters(&mut self, sessions: &mut Sessions, session: SessionId, now: Instant) -> bool {
-        let Self { table, counters, grants, .. } = self;
-        let mut replies =
-            Counting(counters, Replies::new(sessions, grants, None, Cause::Other, now));
-        table.drop_newest_waiters(session, LEAVING_COUNT_PER_TURN_MAX, now, &mut replies)
+        let (table, mut events) = self.table_and_sink(sessions, None, Cause::Other, now);
+        table.drop_newest_waiters(session, LEAVING_COUNT_PER_TURN_MAX, now, &mut events)
     }
 
     fn reclaim(
@@ -264,9 +275,7 @@ impl Locks for Local {
     }
 
     fn handle_timeouts(&mut self, sessions: &mut Sessions, now: Instant) {
-        let Self { table, counters, key_log, grants, .. } = self;
-        let replies = Replies::new(sessions, grants, None, Cause::Other, now);
-        let mut events = Counting(counters, KeyLogging(Some(key_log), replies));
+        let (table, mut events) = self.table_and_sink(sessions, None, Cause::Other, now);
         table.apply_due(now, DUE_COUNT_PER_TURN_MAX, &mut events);
         self.identify_holders(sessions);
         self.reclaim_skipped(sessions, now);

@@ -3,7 +3,7 @@
 use super::busy::BusyCounts;
 use super::busy_keys::is_long_wait;
 use super::histogram::Histogram;
-use ticketing_lock_core::{Contention, Event, EventSink, ExpiredGrant};
+use ticketing_lock_core::{Contention, Event, EventSink, ExpiredGrant, GrantChange};
 
 /// The suffix of the keys that `--hold-min` and the adapters use to enforce a minimum hold time.
 /// These locks are meant to expire, so the log and the live page leave them out.
@@ -139,5 +139,13 @@ impl<S: EventSink> EventSink for Counting<'_, S> {
         let is_behind_hold = contention.holder.is_some_and(|holder| holder.is_long_hold);
         self.0.blocked += u64::from(is_behind_hold && !is_long_wait(contention));
         self.1.contended(key, contention);
+    }
+
+    #[inline(always)]
+    fn grant_changed<'k, K>(&mut self, token: u64, change: GrantChange, keys: impl FnOnce() -> K)
+    where
+        K: IntoIterator<Item = &'k [u8]>,
+    {
+        self.1.grant_changed(token, change, keys);
     }
 }

@@ -4,5 +4,6 @@ pub(super) mod busy;
 pub mod busy_keys;
 pub(crate) mod counters;
 pub mod expiries;
+pub mod grants;
 pub mod histogram;
 pub(crate) mod key_log;

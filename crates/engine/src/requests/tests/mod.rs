@@ -5,6 +5,7 @@ mod busy_keys;
 mod counters;
 mod endings;
 mod frozen;
+mod grants;
 mod holders;
 mod holds;
 mod memory;

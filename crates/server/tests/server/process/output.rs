@@ -21,7 +21,7 @@ fn closed() -> Stdio {
 }
 
 /// An output whose reader is blocked and whose buffer is full.
-fn hung() -> (UnixStream, Stdio) {
+pub(super) fn hung() -> (UnixStream, Stdio) {
     let (reader, mut writer) = UnixStream::pair().expect("a pair");
     writer.set_nonblocking(true).expect("a socket option");
     for chunk in [&[b'x'; 4096][..], b"x"] {

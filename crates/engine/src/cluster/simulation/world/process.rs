@@ -6,6 +6,7 @@ use crate::cluster::leader::leadership::Leadership;
 use crate::cluster::membership::member::Member;
 use crate::cluster::node::Node;
 use crate::cluster::node::view::{View, ViewMut, view, view_mut};
+use crate::cluster::simulation::checks::grant_log::GrantReader;
 use crate::cluster::simulation::faults::ambushes::{LateAdmission, Stage};
 use crate::peer::ids::Incarnation;
 use crate::requests::Engine;
@@ -40,6 +41,8 @@ pub(crate) struct Process {
     pub(crate) node_check_pause: usize,
     /// How many more calls pass before the lock table's invariants are checked again.
     pub(crate) table_check_pause: usize,
+    /// `None` if the process doesn't log grants.
+    pub(crate) grant_reader: Option<GrantReader>,
     pub(crate) stage: Option<Stage>,
     pub(crate) late_admission: Option<LateAdmission>,
     /// Requests that the network holds back until this process leads.
@@ -59,8 +62,13 @@ impl Process {
         self.view_mut().member.expect("is a member")
     }
 
-    /// Checks the invariants of the node and of its lock table, if they are due.
+    /// Checks the log of grants, and the invariants of the node and of its lock table if they are
+    /// due.
     pub(crate) fn check_invariants(&mut self) {
+        if let Some(reader) = &mut self.grant_reader {
+            reader.check(&mut self.engine);
+        }
+
         let Engine { locks, sessions, .. } = &self.engine;
 
         self.node_check_pause = self.node_check_pause.checked_sub(1).unwrap_or_else(|| {

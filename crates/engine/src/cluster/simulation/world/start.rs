@@ -9,6 +9,7 @@ use crate::cluster::disk::{FileId, Finding, OpenError, OpenSettings, StartupStat
 use crate::cluster::membership::slot_history::BootstrapSettings;
 use crate::cluster::node::view::{view, view_mut};
 use crate::cluster::node::{Node, NodeSettings};
+use crate::cluster::simulation::checks::grant_log::GrantReader;
 use crate::cluster::simulation::timeline::tell;
 use crate::peer::ids::Incarnation;
 use crate::peer::version::Version;
@@ -130,10 +131,12 @@ impl Simulation {
         }
     }
 
-    fn add_process(&mut self, engine: Engine<Node>, writer: Option<Writer>) {
+    fn add_process(&mut self, mut engine: Engine<Node>, writer: Option<Writer>) {
         let BootstrapSettings { slot, incarnation, .. } = view(&engine.locks).settings.bootstrap;
         let started_at = self.world.now;
         let rate = 90 + self.world.random.below(21);
+        // Only some processes log grants, so the checksums show that logging changes no state.
+        let grant_reader = (incarnation.0 % 2 == 1).then(|| GrantReader::new(&mut engine));
         self.slots[usize::from(slot)] = Some(Process {
             incarnation,
             engine,
@@ -148,6 +151,7 @@ impl Simulation {
             compared: (0, 0),
             node_check_pause: 0,
             table_check_pause: 0,
+            grant_reader,
             stage: None,
             late_admission: None,
             late_requests: Vec::new(),

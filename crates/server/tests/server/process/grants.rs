@@ -1,0 +1,107 @@
+//! The log of grants: `TICKETING_LOG_GRANTS`.
+
+use super::output::hung;
+use super::rig::Server;
+use crate::support::{Client, acquire, connect, eventually, handshake, id, release};
+use serde_json::Value;
+use std::fs;
+use std::io::{BufRead, BufReader};
+use std::sync::mpsc;
+use std::thread;
+use tempfile::NamedTempFile;
+use ticketing_test_servers::Http;
+use ticketing_test_servers::frames::{acquire_set, release_set};
+use ticketing_wire_codec::Reply;
+
+/// Starts a server, lets a client lock three keys, and returns the log after a stop.
+fn log_after_locks(arguments: &[&str]) -> (String, u64) {
+    let file = NamedTempFile::new().expect("a file");
+    let server = Server::start_logging(arguments, file.reopen().expect("it exists"));
+    let mut client = Client::open(server.address()).named("true");
+    eventually("the server grants locks", || {
+        client.send(&acquire(2, 0, 9, "other"));
+        matches!(client.receive(), Reply::Granted { .. })
+    });
+
+    let token = client.take(3, "42", 9);
+    client.take(4, "4\"é", 9);
+    client.send(&release(5, token, "42"));
+    assert_eq!(client.receive(), Reply::Released { request_id: id(5) });
+    server.stop();
+    (fs::read_to_string(&file).expect("text"), token.get())
+}
+
+#[test]
+fn only_the_setting_turns_the_lines_on() {
+    let (log, _) = log_after_locks(&["--log=trace"]);
+    assert!(!log.contains("grants:") && !log.contains("key=\"42\""), "{log}");
+
+    let state = tempfile::tempdir().expect("a directory");
+    let durable = ["--durable", "--state-dir", state.path().to_str().expect("text")];
+    for more in [&[][..], &durable] {
+        let (log, token) = log_after_locks(&[&["--log=off", "--log-grants=4,x"], more].concat());
+        let expected = [
+            r#"logging grants prefixes="4,x" number=0"#.to_owned(),
+            format!(r#"a lock was granted key="42" token={token} name="true" client=127.0.0.1:"#),
+            format!(r#"a lock was granted key="4\"é" token={}"#, token + 1),
+            format!(r#"a lock has ended key="42" token={token} how="released" number=3"#),
+        ];
+        assert_eq!(log.lines().count(), expected.len(), "{log}");
+        assert!(log.lines().zip(&expected).all(|(line, words)| line.contains(words)), "{log}");
+    }
+}
+
+#[test]
+fn keys_names_and_fencing_tokens_are_strings_in_json() {
+    let (log, token) = log_after_locks(&["--log=off", "--log-format=json", "--log-grants=4"]);
+    let lines: Vec<Value> = log.lines().map(|it| serde_json::from_str(it).expect(it)).collect();
+    let values = ["key", "name", "token"].map(|name| lines[1][name].as_str());
+    assert_eq!(values, [Some("42"), Some("true"), Some(&*token.to_string())], "{log}");
+    assert_eq!(lines[1]["number"], 1);
+    assert_eq!(lines[2]["key"], "4\"é");
+}
+
+#[test]
+fn a_blocked_reader_loses_grants_but_no_warning_and_delays_no_lock() {
+    const ROUND_COUNT: u64 = 2_000;
+    /// Two for each of the 16 keys of a round. They would take over 20 MB.
+    const LINE_COUNT: u64 = 32 * ROUND_COUNT;
+    /// The bounded buffers take about 2 MB.
+    const GROWTH_BYTES_MAX: u64 = 5 << 20;
+
+    let (reader, stderr) = hung();
+    let arguments = ["--log-grants=all-keys", "--log-format=json", "--http-listen=127.0.0.1:0"];
+    let server = Server::start_service(&arguments, stderr);
+    let mut client = Client::open(server.address());
+    let resident_bytes = server.resident_bytes();
+
+    let keys: Vec<_> = (0..16).map(|number| format!("{number:0128}")).collect();
+    let keys: Vec<_> = keys.iter().map(String::as_str).collect();
+    for _ in 0..ROUND_COUNT {
+        client.send(&acquire_set(1, 0, 60, &keys));
+        let Reply::GrantedSet { token, .. } = client.receive() else { panic!("no grant") };
+        client.send(&release_set(2, token, &keys));
+        assert_eq!(client.receive(), Reply::ReleasedSet { request_id: id(2) });
+    }
+
+    let http = Http::of(server.line()).expect("an address");
+    let dropped = || http.get("/metrics").ok()?.metric("log_lines_dropped_total");
+    eventually("nearly all lines are dropped", || dropped() > Some(0.99 * LINE_COUNT as f64));
+    assert!(server.resident_bytes() < resident_bytes + GROWTH_BYTES_MAX);
+    handshake(&mut connect(server.address()), Some("a token it does not know")).expect("a verdict");
+
+    let (sender, lines) = mpsc::channel();
+    let mut written = BufReader::new(reader).lines().map_while(Result::ok);
+    thread::spawn(move || written.try_for_each(|line| sender.send(line)));
+    let (mut numbers, mut has_warning, mut request) = (Vec::new(), false, 2);
+    eventually("the log goes on, and has the warning", || {
+        request += 1;
+        client.take(request, &request.to_string(), 60);
+        for line in lines.try_iter().flat_map(|line| serde_json::from_str::<Value>(&line)) {
+            has_warning |= line["level"] == "WARN";
+            numbers.extend(line["number"].as_u64());
+        }
+        has_warning && numbers.last() > Some(&LINE_COUNT)
+    });
+    assert!(numbers.is_sorted() && (numbers.len() as u64) < LINE_COUNT / 2);
+}
