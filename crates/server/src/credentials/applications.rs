@@ -1,5 +1,6 @@
 //! The applications in a rights file, and their tokens, whether inline or in separate token files.
 
+use super::named_operators::NamedOperators;
 use super::rights_file::{RightsFile, Section, TokenLine, check_token_count};
 use super::{Facts, Loaded, ReadFile, RightsError};
 use std::collections::{BTreeMap, BTreeSet};
@@ -17,6 +18,8 @@ pub(crate) struct Applications {
     /// The rights of each application, in file order.
     all: Vec<Arc<Rights>>,
     tokens: Vec<Listed>,
+    /// The file's operators. Their tokens are kept apart from `tokens`, which clients may use.
+    operators: NamedOperators,
     /// Prefixes inherited from deleted applications. Their warnings survive reloads, because the
     /// periodic check may apply an edit just before the operator sends SIGHUP and reads the status.
     leftovers: Vec<Leftover>,
@@ -105,8 +108,8 @@ impl Applications {
     /// `takeover` rejects the edit, returns `before` minus the deleted tokens, with `refusal` set.
     ///
     /// # Errors
-    /// If a token file can't be used, an application has no keys, two applications share a token,
-    /// or there are too many tokens.
+    /// If an application has no keys or its token file can't be used, a token has two owners, or
+    /// there are too many tokens.
     pub(super) fn new(
         file: &RightsFile,
         token_files: &[ReadFile],
@@ -137,6 +140,15 @@ impl Applications {
             value.all.push(rights);
         }
 
+        let mut operators = NamedOperators::default();
+        for operator in &file.operators {
+            let read = token_files.next().expect("one for each operator");
+            let added = operators.add(operator, read, &value);
+            let texts = added.map_err(|fault| file.fault(operator.line, &fault))?;
+            warnings.extend(texts.into_iter().map(|text| (operator.line, text)));
+        }
+        value.operators = operators;
+
         let heirs = before.heirs(file);
         let kept =
             before.leftovers.iter().filter(|leftover| leftover.warning(file).is_some()).cloned();
@@ -165,10 +177,6 @@ impl Applications {
     fn add_list(&mut self, at: &str, rights: &Arc<Rights>, list: &TokenList) -> Result<(), String> {
         for token in list.tokens() {
             let line = token.line();
-            if token.forms().any(|form| Lookalike::of(form) == Some(Lookalike::Placeholder)) {
-                let remedy = "replace it with a random token";
-                return Err(format!("line {line} of its token file is a placeholder; {remedy}"));
-            }
             let forms = token.forms().map(|form| ClientToken::new(form).expect("a valid form"));
             self.add(Listed::new(format!("{at}:{line}"), rights, forms))?;
         }
@@ -240,8 +248,11 @@ impl Applications {
     /// Returns the configuration to keep when the edit `refused` is rejected by [`Self::takeover`]:
     /// the current one, minus the tokens that the edit deleted. That rejection must not keep a
     /// revoked token valid.
+    ///
+    /// The operators are those of the edit, so that a deleted or narrowed line takes effect too. An
+    /// `operator` line is complete in itself, so a takeover can't have changed its meaning.
     fn without_deleted_tokens(&self, refused: &Self) -> Self {
-        let mut rest = self.clone();
+        let mut rest = Self { operators: refused.operators.clone(), ..self.clone() };
         for token in &mut rest.tokens {
             token.forms.retain(|(id, _)| refused.listed(id).is_some());
         }
@@ -266,6 +277,10 @@ impl Applications {
     /// The tokens of all applications, in file order.
     pub(super) fn tokens(&self) -> &[Listed] {
         &self.tokens
+    }
+
+    pub(super) const fn operators(&self) -> &NamedOperators {
+        &self.operators
     }
 
     /// The name of the first application that has no token.
@@ -306,14 +321,14 @@ fn rights_of(section: &Section) -> Result<Arc<Rights>, String> {
 
 /// Parses a token file. If the file can't be read, the error omits its path, in case the operator
 /// wrote a token there by mistake.
-fn token_list(ReadFile { path, content }: &ReadFile) -> Result<TokenList, String> {
+pub(super) fn token_list(ReadFile { path, content }: &ReadFile) -> Result<TokenList, String> {
     let content = content.as_ref().map_err(|reason| {
         format!(
             "its token file cannot be read: {reason}; check its permissions and its path, which is \
              relative to the rights file's directory"
         )
     })?;
-    TokenList::from_content(path, content).map_err(|error| match error {
+    let list = TokenList::from_content(path, content).map_err(|error| match error {
         TokenError::FileEmpty { .. } => {
             "its token file is empty; add a token to it, or delete this line".into()
         }
@@ -321,7 +336,14 @@ fn token_list(ReadFile { path, content }: &ReadFile) -> Result<TokenList, String
             "line {line} of its token file: {fault}; use a random token, or delete this line"
         ),
         other => other.to_string(),
-    })
+    })?;
+
+    let is_placeholder = |form| Lookalike::of(form) == Some(Lookalike::Placeholder);
+    if let Some(token) = list.tokens().iter().find(|token| token.forms().any(is_placeholder)) {
+        let remedy = "replace it with a random token";
+        return Err(format!("line {} of its token file is a placeholder; {remedy}", token.line()));
+    }
+    Ok(list)
 }
 
 #[cfg(test)]

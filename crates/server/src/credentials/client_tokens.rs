@@ -19,8 +19,8 @@ pub(crate) struct ClientTokens {
     ignores_proofs: bool,
 }
 
-/// A token from `TICKETING_TOKEN` or `TICKETING_TOKEN_FILE`. It may use every key, unless the
-/// rights file lists it too.
+/// A token from `TICKETING_TOKEN`, `TICKETING_TOKEN_FILE` or `TICKETING_OPERATOR_TOKEN_FILE`. It
+/// is valid for every key, unless the rights file lists it too.
 pub(super) struct Unlimited {
     /// Where the token is configured, such as `TICKETING_TOKEN_FILE:3`.
     pub(super) place: String,

@@ -6,6 +6,7 @@
 
 use super::applications::Applications;
 use super::client_tokens::ClientTokens;
+use super::named_operators::NamedOperators;
 use super::operator_tokens::OperatorTokens;
 use crate::config::Settings;
 use std::fmt;
@@ -103,9 +104,12 @@ impl OwnSettings {
         hash_set(forms.map(blake3::Hash::from_bytes))
     }
 
+    /// Named operators count here and not as `rights`, which affect the choice of a leader. Without
+    /// any, the hash is that of the releases that don't know them.
     fn hash_of_operator_tokens(&self) -> blake3::Hash {
-        let forms = self.operators.iter().flat_map(OperatorTokens::ids);
-        hash_set(forms.map(blake3::Hash::from_bytes))
+        let unlimited = self.operators.iter().flat_map(OperatorTokens::of_settings);
+        let forms = unlimited.flat_map(|token| token.forms).map(blake3::Hash::from_bytes);
+        hash_set(forms.chain(hash_each_operator(self.tokens.applications().operators())))
     }
 
     fn hash_of_logged_keys(&self) -> blake3::Hash {
@@ -137,6 +141,18 @@ fn hash_rights(applications: &Applications) -> blake3::Hash {
         }
         token.ids().map(move |id| rights.clone().update(id).finalize())
     }))
+}
+
+/// Hashes each token of a named operator together with that operator's name and rights.
+fn hash_each_operator(operators: &NamedOperators) -> impl Iterator<Item = blake3::Hash> {
+    operators.tokens().iter().flat_map(|token| {
+        let mut rights = blake3::Hasher::new();
+        rights.update(&[token.rights.may_release().into()]);
+        for text in [token.rights.name().as_bytes()].into_iter().chain(token.rights.prefixes()) {
+            rights.update(text).update(b"\n");
+        }
+        token.ids().map(move |id| rights.clone().update(id).finalize())
+    })
 }
 
 fn hash_set(members: impl Iterator<Item = blake3::Hash>) -> blake3::Hash {

@@ -88,7 +88,8 @@ impl Files {
         self.overlap = Some(Overlap::new(tokens));
     }
 
-    /// Looks for operators' tokens that are also client tokens, after each check of the files.
+    /// Looks for operators' tokens that are also configured elsewhere, after each check of the
+    /// files.
     pub(super) fn compare_operators(&mut self, tokens: OperatorTokens) {
         if let Some(overlap) = &mut self.overlap {
             overlap.add_operators(tokens);
@@ -125,6 +126,9 @@ impl Files {
                 "{warning}"
             )
         });
+        for fault in self.overlap.iter().flat_map(Overlap::faults) {
+            error!(target: log_targets::CREDENTIAL_FILES, "{fault}");
+        }
     }
 
     /// Re-reads the files, and reloads their values if they have changed or the operator has asked
@@ -143,6 +147,9 @@ impl Files {
                 "{warning}"
             )
         });
+        for fault in self.overlap.iter_mut().flat_map(Overlap::update_faults) {
+            error!(target: log_targets::CREDENTIAL_FILES, "{fault}");
+        }
     }
 
     /// Returns a status line for each setting.
@@ -158,6 +165,7 @@ impl Files {
         self.watched
             .iter_mut()
             .flat_map(|watched| watched.condition().faults(now_unix_seconds))
+            .chain(self.overlap.iter().flat_map(Overlap::faults).cloned())
             .collect()
     }
 
@@ -250,7 +258,8 @@ impl<T: Send + Sync> Watch for Watched<T> {
                 self.condition.facts = facts;
                 error!(
                     target: log_targets::CREDENTIAL_FILES,
-                    "{fault}. What was read before stays in force, except for deleted tokens"
+                    "{fault}. What was read before stays in force, except for deleted tokens and \
+                     `operator` lines"
                 );
                 self.condition.fault = Some(fault);
                 return false;

@@ -24,7 +24,7 @@ pub(crate) struct Loaded<T> {
     /// Warnings about likely mistakes in the files.
     pub(crate) warnings: Vec<String>,
     /// Why an edit of the files was rejected. If set, `value` is the previous value, minus any
-    /// tokens that the edit deleted.
+    /// tokens that the edit deleted, and with the edit's operators.
     pub(crate) refusal: Option<String>,
     /// Whether a reload must keep the previous value for as long as that is usable, because of an
     /// error that another setting reports.

@@ -10,6 +10,7 @@ mod error;
 mod files;
 mod identity;
 mod loaded;
+mod named_operators;
 mod operator_tokens;
 mod overlap;
 pub(crate) mod peer_tls;
@@ -32,7 +33,8 @@ pub(crate) use certificate::Certificate;
 pub use error::{CredentialError, RightsError, TlsError};
 pub(crate) use files::Files;
 pub(crate) use loaded::{Facts, Loaded, ReadFile};
-pub(crate) use operator_tokens::OperatorTokens;
+pub(crate) use named_operators::OperatorRights;
+pub(crate) use operator_tokens::{OperatorLogin, OperatorTokens};
 pub(crate) use reload::{CredentialFacts, CredentialStatus, PACE, Reload};
 pub(crate) use sources::{
     applications, client_tls, client_tokens, combine, operator_tokens, peer_tls, peer_tokens,

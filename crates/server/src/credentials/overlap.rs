@@ -1,6 +1,7 @@
 //! Detects tokens that are configured twice. If a token is both an unrestricted client token and in
 //! the rights file, deleting it from that file gives it every key instead of revoking it. Client
-//! tokens that double as operators' or peer tokens are reported too.
+//! tokens that double as operators' or peer tokens are reported too, and so are named operators'
+//! tokens that are also in `TICKETING_OPERATOR_TOKEN_FILE`.
 
 use super::Current;
 use super::client_tokens::{ClientTokens, Unlimited};
@@ -11,14 +12,17 @@ use std::sync::Arc;
 use ticketing_auth::PeerTokens;
 use ticketing_engine::requests::access::logins::TokenId;
 
-/// Produces warnings about client tokens that are also configured in another role.
+/// Produces warnings and faults about tokens that are also configured in another role.
 pub(super) struct Overlap {
     tokens: ClientTokens,
     operators: Option<OperatorTokens>,
     peers: Option<Peers>,
     /// The application to which each token last belonged, kept while the token is accepted.
     applications: BTreeMap<TokenId, String>,
+    /// The named operator to which each token of `TICKETING_OPERATOR_TOKEN_FILE` last belonged.
+    operator_names: BTreeMap<TokenId, String>,
     warnings: Vec<String>,
+    faults: Vec<String>,
 }
 
 /// The tokens with which nodes authenticate to each other.
@@ -51,7 +55,9 @@ impl Overlap {
             operators: None,
             peers: None,
             applications: BTreeMap::new(),
+            operator_names: BTreeMap::new(),
             warnings: Vec::new(),
+            faults: Vec::new(),
         };
         overlap.update();
         overlap
@@ -59,6 +65,7 @@ impl Overlap {
 
     pub(super) fn add_operators(&mut self, tokens: OperatorTokens) {
         self.operators = Some(tokens);
+        self.update_faults();
     }
 
     pub(super) fn add_peers(&mut self, peers: Peers) {
@@ -76,6 +83,41 @@ impl Overlap {
 
     pub(super) fn warnings(&self) -> &[String] {
         &self.warnings
+    }
+
+    pub(super) fn faults(&self) -> &[String] {
+        &self.faults
+    }
+
+    /// Recomputes the faults from the current tokens, and returns those that are new. A fault
+    /// outlasts the operator's line, or deleting that line would look like a revocation.
+    pub(super) fn update_faults(&mut self) -> Vec<String> {
+        let listed = self.tokens.applications();
+        let former_names = mem::take(&mut self.operator_names);
+        let before = mem::take(&mut self.faults);
+
+        let unlimited = self.operators.iter().flat_map(OperatorTokens::of_settings);
+        for Unlimited { place, forms } in unlimited {
+            let name = if let Some(token) = forms.iter().find_map(|id| listed.operators().get(id)) {
+                let name = token.rights.name();
+                self.faults.push(format!(
+                    "{place}: operator {name} has this token too, and deleting the operator would \
+                     let the token release every key; remove it from {place}"
+                ));
+                name
+            } else if let Some(name) = forms.iter().find_map(|id| former_names.get(id)) {
+                self.faults.push(format!(
+                    "{place}: this token was removed from operator {name}, so it can now release \
+                     every key; to revoke it, remove it from {place} too"
+                ));
+                name
+            } else {
+                continue;
+            };
+            self.operator_names.extend(forms.iter().map(|id| (*id, name.to_owned())));
+        }
+
+        self.faults.iter().filter(|fault| !before.contains(fault)).cloned().collect()
     }
 
     /// Recomputes the warnings from the current tokens, and returns those that are new.

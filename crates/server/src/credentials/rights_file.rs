@@ -1,11 +1,14 @@
 //! Parses `TICKETING_RIGHTS_FILE`. To keep tokens out of the log, parse errors never quote the
 //! value of a `token` or `token-file` line, or an unrecognised line.
 
+mod operator_line;
+
 use super::{ReadFile, RightsError};
 use crate::limits::{
     APPLICATION_NAME_SIZE_BYTES_MAX, APPLICATION_TOKEN_COUNT_MAX, RIGHTS_FILE_SIZE_BYTES_MAX,
 };
 use std::collections::BTreeMap;
+use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use ticketing_auth::{
     ClientToken, Lookalike, TOKEN_SIZE_BYTES_MAX, TOKEN_SIZE_BYTES_MIN, bare, excerpt,
@@ -13,6 +16,8 @@ use ticketing_auth::{
 };
 use ticketing_wire_codec::check_key;
 use ticketing_wire_codec::limits::KEY_SIZE_BYTES_MAX;
+
+pub(super) use operator_line::OperatorLine;
 
 const NAME_A_FILE: &str = "to read it from a file, use `token-file PATH`";
 
@@ -22,6 +27,7 @@ const NAME_A_FILE: &str = "to read it from a file, use `token-file PATH`";
 pub(super) struct RightsFile {
     path: PathBuf,
     pub(super) sections: Vec<Section>,
+    pub(super) operators: Vec<OperatorLine>,
     /// Warnings about likely mistakes, each with its line number.
     pub(super) warnings: Vec<(usize, String)>,
     /// The line number at which each application begins, keyed by name.
@@ -108,14 +114,26 @@ impl RightsFile {
         Ok(file)
     }
 
-    /// The paths of the `token-file` lines, in order.
+    /// The paths of the `token-file` lines, followed by those of the `operator` lines, in order.
     pub(super) fn token_paths(&self) -> Vec<PathBuf> {
         let lines = self.sections.iter().flat_map(|section| &section.tokens);
         let paths = lines.filter_map(|(_, line)| match line {
             TokenLine::File(path) => Some(path.clone()),
             TokenLine::Token(_) => None,
         });
-        paths.collect()
+        paths.chain(self.operators.iter().map(|operator| operator.token_path.clone())).collect()
+    }
+
+    /// Checks that the file names no operator if the server has an `exposed` address, which is one
+    /// that other hosts can reach without TLS.
+    pub(super) fn check_exposure(&self, exposed: Option<SocketAddr>) -> Result<(), RightsError> {
+        let Some((address, operator)) = exposed.zip(self.operators.first()) else { return Ok(()) };
+        let fault = format!(
+            "{address} is not a loopback address, and without TLS others could read and change an \
+             operator's requests; set TICKETING_TLS_CERT and TICKETING_TLS_KEY, or delete the \
+             `operator` lines"
+        );
+        Err(self.fault(operator.line, &fault))
     }
 
     pub(super) fn fault(&self, line: usize, fault: &str) -> RightsError {
@@ -139,6 +157,7 @@ impl RightsFile {
 
         match words[..comment.map_or(words.len(), |at| 1 + value_count + at)] {
             ["application", name] => self.begin(line, name)?,
+            ["operator", ref words @ ..] => self.add_operator(line, words)?,
             ["all-keys"] => self.section()?.add_prefix(line, String::new()),
             ["prefix", value] => {
                 self.section()?.add_prefix(line, prefix(value)?);
@@ -150,8 +169,7 @@ impl RightsFile {
             }
             [word @ "token-file", ..] => {
                 let path = token_path(&text[word.len()..])?;
-                let directory = self.path.parent().unwrap_or(Path::new(""));
-                self.add_tokens(line, TokenLine::File(directory.join(path)))?;
+                self.add_tokens(line, TokenLine::File(self.directory().join(path)))?;
             }
             ["connections", value] => {
                 let count = value.parse().ok().filter(|count| *count > 0);
@@ -172,7 +190,8 @@ impl RightsFile {
             }
             _ => {
                 let known = "`application NAME`, `token TOKEN`, `token-file PATH`, \
-                             `prefix PREFIX`, `all-keys` or `connections COUNT`";
+                             `prefix PREFIX`, `all-keys`, `connections COUNT` or \
+                             `operator NAME RIGHT PATH KEYS`";
                 return Err(format!(
                     "unknown line; expected {known}, or a comment that starts with #"
                 ));
@@ -181,20 +200,27 @@ impl RightsFile {
         Ok(())
     }
 
+    /// The directory to which the paths of token files are relative.
+    fn directory(&self) -> &Path {
+        self.path.parent().unwrap_or(Path::new(""))
+    }
+
+    /// The application that the current line belongs to. An `operator` line ends an application, so
+    /// a `prefix` that was meant for the operator never goes to the application above.
     fn section(&mut self) -> Result<&mut Section, &'static str> {
+        let operator_line = self.operators.last().map(|operator| operator.line);
+        if operator_line > self.sections.last().map(|section| section.line) {
+            return Err("this line follows an `operator` line, so it is not part of an \
+                        application; move it below its `application` line, or list an operator's \
+                        prefixes on the `operator` line");
+        }
+
         let fault = "this line is not part of an application; put `application NAME` before it";
         self.sections.last_mut().ok_or(fault)
     }
 
     fn begin(&mut self, line: usize, name: &str) -> Result<(), String> {
-        let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b"._-".contains(&byte);
-        if name.len() > APPLICATION_NAME_SIZE_BYTES_MAX || !name.bytes().all(is_plain) {
-            // Don't show the name, which may be a token on the wrong line.
-            return Err(format!(
-                "the name is invalid; use at most {APPLICATION_NAME_SIZE_BYTES_MAX} ASCII \
-                 letters, digits, dots, underscores and hyphens"
-            ));
-        }
+        check_name(name)?;
         if let Some(earlier) = self.names.insert(name.into(), line) {
             return Err(format!("{name} is already defined on line {earlier}; merge the two"));
         }
@@ -209,6 +235,36 @@ impl RightsFile {
         self.token_line_count += 1;
         check_token_count(self.token_line_count)
     }
+
+    fn add_operator(&mut self, line: usize, words: &[&str]) -> Result<(), String> {
+        let operator = OperatorLine::parse(line, words, self.directory())?;
+        if let Some(earlier) = self.operators.iter().find(|other| other.name == operator.name) {
+            return Err(format!(
+                "operator {} is already defined on line {}; delete one of the lines, or use \
+                 another name",
+                earlier.name, earlier.line
+            ));
+        }
+
+        let warnings = operator.prefixes.iter().filter_map(|prefix| prefix_warning(prefix));
+        self.warnings.extend(warnings.map(|warning| (line, warning)));
+        self.operators.push(operator);
+        self.token_line_count += 1;
+        check_token_count(self.token_line_count)
+    }
+}
+
+/// Checks the name of an application or an operator.
+fn check_name(name: &str) -> Result<(), String> {
+    let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b"._-".contains(&byte);
+    if name.len() > APPLICATION_NAME_SIZE_BYTES_MAX || !name.bytes().all(is_plain) {
+        // Don't show the name, which may be a token on the wrong line.
+        return Err(format!(
+            "the name is invalid; use at most {APPLICATION_NAME_SIZE_BYTES_MAX} ASCII letters, \
+             digits, dots, underscores and hyphens"
+        ));
+    }
+    Ok(())
 }
 
 pub(super) fn check_token_count(count: usize) -> Result<(), String> {

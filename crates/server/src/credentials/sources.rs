@@ -57,17 +57,22 @@ pub(crate) fn client_tokens(
     }
 }
 
-/// Loads the operators' tokens. Call [`combine`] first, or this will only validate the file and
-/// return `None`.
+/// Loads the operators' tokens. With a rights file there is always a set of them, even an empty
+/// one, so that the first `operator` line needs no restart. Call [`combine`] first, or this will
+/// only validate `TICKETING_OPERATOR_TOKEN_FILE` and return `None`.
 pub(crate) fn operator_tokens(
     settings: &Settings,
     files: &mut Files,
 ) -> Result<Option<OperatorTokens>, CredentialError> {
-    let Some(path) = &settings.operator_token_file else { return Ok(None) };
-    let listed = files.open("TICKETING_OPERATOR_TOKEN_FILE", &[path], token_set)?;
+    let unlimited = match &settings.operator_token_file {
+        Some(path) => Some(files.open("TICKETING_OPERATOR_TOKEN_FILE", &[path], token_set)?),
+        None if settings.rights_file.is_some() => None,
+        None => return Ok(None),
+    };
+
     let Some(clients) = files.client_tokens() else { return Ok(None) };
-    let tokens = OperatorTokens::new(listed, clients);
-    if let Some(conflict) = tokens.conflicts().next() {
+    let tokens = OperatorTokens::new(unlimited, clients);
+    if let Some(conflict) = tokens.conflicts().into_iter().next() {
         return Err(CredentialError::SharedToken(conflict));
     }
     files.compare_operators(tokens.clone());
@@ -90,9 +95,11 @@ pub(crate) fn applications(
     let follow = |files: &[ReadFile]| {
         RightsFile::read(&files[0]).map(|file| file.token_paths()).unwrap_or_default()
     };
+    let exposed = settings.exposed_address();
     let in_force = RefCell::new(Applications::default());
     let load = move |files: &[ReadFile]| {
         let file = RightsFile::read(&files[0])?;
+        file.check_exposure(exposed)?;
         let loaded = Applications::new(&file, &files[1..], &in_force.borrow())?;
         in_force.replace(loaded.value.clone());
         Ok(loaded)

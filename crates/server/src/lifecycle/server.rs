@@ -300,9 +300,7 @@ async fn accept_client(
     };
 
     match accepted {
-        Ok((transport, Accepted::Operator { token_line })) => {
-            operators.add(transport, peer, token_line)
-        }
+        Ok((transport, Accepted::Operator(login))) => operators.add(transport, peer, login),
         Ok((transport, Accepted::Client(session))) => {
             place.leave_admitted();
             // Moving to a new task frees the handshake's memory. Boxing keeps that task small.

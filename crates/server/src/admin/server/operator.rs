@@ -1,5 +1,6 @@
 //! The connection of an operator's command, on the admin socket or on the client port.
 
+use crate::credentials::{OperatorLogin, OperatorRights};
 use crate::limits::{
     ADMIN_REQUEST_SIZE_BYTES_MAX, ADMIN_REQUEST_TIME_MAX, ADMIN_WRITE_TIME_MAX,
     OPERATOR_STEP_TIME_MAX,
@@ -9,23 +10,23 @@ use crate::network::transport::stream::Stream;
 use serde::Serialize;
 use std::io;
 use std::net::SocketAddr;
+use std::sync::Arc;
 use ticketing_engine::requests::sessions::clients::ClientInfo;
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::time::timeout;
 use tracing::info;
 
 /// Where an operator's connection comes from: the admin socket or the client port.
-#[derive(Clone, Copy)]
 pub(super) enum Origin {
     Local { uid: Option<u32>, pid: Option<i32> },
-    Remote { address: SocketAddr, token_line: usize },
+    Remote { address: SocketAddr, login: OperatorLogin },
 }
 
 pub(super) struct Operator<'a> {
     stream: BufReader<&'a mut (dyn Stream + Unpin + Send)>,
     origin: Origin,
     /// The name that a remote operator has sent, which is useful because the address may be a
-    /// proxy's.
+    /// proxy's. Unlike the name in the rights file, it is only a claim.
     name: Option<String>,
 }
 
@@ -36,6 +37,15 @@ impl<'a> Operator<'a> {
 
     pub(super) const fn is_local(&self) -> bool {
         matches!(self.origin, Origin::Local { .. })
+    }
+
+    /// The limits of a named operator. `None` if the operator may see and release every key.
+    pub(super) fn rights(&self) -> Option<Arc<OperatorRights>> {
+        match &self.origin {
+            Origin::Remote { login: OperatorLogin::Named(rights), .. } => Some(Arc::clone(rights)),
+            Origin::Remote { login: OperatorLogin::Unlimited { .. }, .. }
+            | Origin::Local { .. } => None,
+        }
     }
 
     /// Reads the request line. It ends with a line feed, unless the request is empty or incomplete.
@@ -84,10 +94,16 @@ impl<'a> Operator<'a> {
 
     /// Logs that this operator has forcibly released a lock.
     pub(super) fn log_release(&self, key: &str, token: u64, holder: &ClientInfo) {
-        let (uid, pid, operator, operator_token_line) = match self.origin {
-            Origin::Local { uid, pid } => (uid, pid, None, None),
-            Origin::Remote { address, token_line } => (None, None, Some(address), Some(token_line)),
+        let (uid, pid, operator, login) = match &self.origin {
+            Origin::Local { uid, pid } => (*uid, *pid, None, None),
+            Origin::Remote { address, login } => (None, None, Some(address), Some(login)),
         };
+        let (released_by, operator_token_line) = match login {
+            Some(OperatorLogin::Named(rights)) => (Some(rights.name()), None),
+            Some(OperatorLogin::Unlimited { token_line }) => (None, Some(*token_line)),
+            None => (None, None),
+        };
+
         info!(
             target: log_targets::ADMIN_OPERATOR,
             key,
@@ -100,6 +116,7 @@ impl<'a> Operator<'a> {
             operator = operator.map(display),
             operator_name = self.name,
             operator_token_line,
+            released_by,
             "an operator has released a lock"
         );
     }

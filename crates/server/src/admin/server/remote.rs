@@ -3,7 +3,7 @@
 
 use super::operator::{Operator, Origin};
 use super::requests;
-use crate::credentials::CredentialStatus;
+use crate::credentials::{CredentialStatus, OperatorLogin};
 use crate::driver::Shared;
 use crate::limits::{LINGER_TIME_MAX, OPERATOR_ANSWER_TIME_MAX, OPERATOR_CONNECTION_COUNT_MAX};
 use crate::log_targets;
@@ -22,8 +22,8 @@ pub(crate) struct Operators(mpsc::Sender<(Transport, Origin)>);
 
 impl Operators {
     /// Queues an operator's connection, or closes it if the queue is full.
-    pub(crate) fn add(&self, transport: Transport, address: SocketAddr, token_line: usize) {
-        if self.0.try_send((transport, Origin::Remote { address, token_line })).is_err() {
+    pub(crate) fn add(&self, transport: Transport, address: SocketAddr, login: OperatorLogin) {
+        if self.0.try_send((transport, Origin::Remote { address, login })).is_err() {
             debug!(
                 target: log_targets::ADMIN_REMOTE,
                 peer = %address,

@@ -8,11 +8,14 @@
 //! A list of locks is read in batches, so that clients have their turns in between. `release`
 //! reuses the mechanism that revokes an undeliverable grant, so it works on every node of a
 //! cluster, whichever versions the members are running.
+//!
+//! A named operator is limited to its keys. Its rights are checked before the lock table is read,
+//! so that no answer tells whether another key is held.
 
 use super::changes;
 use super::operator::Operator;
 use crate::admin::lock_lines::{HolderLine, KeyLine, WaiterLine};
-use crate::credentials::CredentialStatus;
+use crate::credentials::{CredentialStatus, OperatorRights};
 use crate::driver::Shared;
 use crate::driver::scan::{Pause, Scan};
 use crate::limits::{ADMIN_POLL_PAUSE, ADMIN_RELEASE_TIME_MAX, ADMIN_STEP_COUNT_PER_TURN};
@@ -20,6 +23,7 @@ use crate::monitoring::status::Status;
 use std::io;
 use std::time::Duration;
 use ticketing_engine::cluster::log::old_leases::is_client_key;
+use ticketing_engine::requests::sessions::clients::ClientInfo;
 use ticketing_engine::requests::sessions::holders::Holders;
 use ticketing_lock_core::{Holder, KeyState, Waiter};
 use ticketing_raft_log::Role;
@@ -63,6 +67,33 @@ impl<'a> Request<'a> {
             _ => None,
         }
     }
+
+    /// Returns the answer for a request that a named operator's rights rule out, or `None` if the
+    /// request may proceed.
+    fn denial(&self, rights: &OperatorRights) -> Option<Result<(), String>> {
+        let name = rights.name();
+        match *self {
+            // An empty list would read as if the keys were free.
+            Self::Keys(prefix) if !rights.may_see_some(prefix.as_bytes()) => Some(Err(format!(
+                "operator {name} may not see these keys; check the key, or ask for its prefix to \
+                 be added to your line in the rights file"
+            ))),
+            // This isn't an error, because `locks shop` asks for the queue of `shop` before it asks
+            // for the keys with that prefix, which may include the operator's.
+            Self::Queue(key) if !rights.may_see(key.as_bytes()) => Some(Ok(())),
+            Self::Release(..) if !rights.may_release() => Some(Err(format!(
+                "operator {name} may only read, so nothing was released; ask an operator who may \
+                 release this key"
+            ))),
+            Self::Release(key, _) if !rights.may_see(key.as_bytes()) => Some(Err(format!(
+                "operator {name} may not release this key, so nothing was released; check the key, \
+                 or ask an operator who may release it"
+            ))),
+            Self::Keys(_) | Self::Queue(_) | Self::Release(..) | Self::Status => None,
+            // Every remote operator is refused these.
+            Self::Drain(_) | Self::DrainProgress | Self::StepDown => None,
+        }
+    }
 }
 
 /// Reads one request and answers it.
@@ -72,7 +103,14 @@ pub(super) async fn answer(
     credentials: &CredentialStatus,
 ) -> io::Result<()> {
     let line = operator.read_request().await?;
-    let end = match Request::parse(&line) {
+    let request = Request::parse(&line);
+    if let Some((request, rights)) = request.as_ref().zip(operator.rights())
+        && let Some(end) = request.denial(&rights)
+    {
+        return finish(&mut operator, end).await;
+    }
+
+    let end = match request {
         Some(Request::Status) => {
             return operator.write(Status::read(shared, credentials).to_string().as_bytes()).await;
         }
@@ -101,7 +139,11 @@ pub(super) async fn answer(
              ticketing-server as the running server"
             .into()),
     };
+    finish(&mut operator, end).await
+}
 
+/// Sends the last line of an answer.
+async fn finish(operator: &mut Operator<'_>, end: Result<(), String>) -> io::Result<()> {
     operator.write(format!("{}\n", end.err().unwrap_or("end".into())).as_bytes()).await
 }
 
@@ -114,6 +156,11 @@ fn knows_locks(shared: &Shared) -> bool {
 }
 
 async fn send_keys(operator: &mut Operator<'_>, shared: &Shared, prefix: &str) -> io::Result<()> {
+    let rights = operator.rights();
+    let matches = |key: &[u8]| {
+        key.starts_with(prefix.as_bytes()) && rights.as_ref().is_none_or(|it| it.may_see(key))
+    };
+
     let _table_layout = shared.table_layout.read().await;
     let mut scan = Scan::new(shared, Pause::Sleep);
     while scan.has_more().await {
@@ -124,7 +171,7 @@ async fn send_keys(operator: &mut Operator<'_>, shared: &Shared, prefix: &str) -
                     lines.push(key_line(&state, clients));
                 }
             };
-            table.visit_keys(prefix.as_bytes(), from, ADMIN_STEP_COUNT_PER_TURN, now, visit)
+            table.visit_matching_keys(matches, from, ADMIN_STEP_COUNT_PER_TURN, now, visit)
         });
         operator.send(&lines).await?;
     }
@@ -212,7 +259,11 @@ async fn release(
     let current_token = || {
         shared.read_locks(|table, _, now| Some(table.key_state(key.as_bytes(), now)?.holder?.token))
     };
-    let Some(holder) = shared.free(key.as_bytes(), token) else {
+    let holder = match operator.rights() {
+        Some(rights) => free_within(&rights, shared, key, token)?,
+        None => shared.free(key.as_bytes(), token),
+    };
+    let Some(holder) = holder else {
         if current_token().is_none() {
             return Err(match shared.time_to_active().is_zero() {
                 true => format!("the key {key} is not held, so nothing was released"),
@@ -246,6 +297,35 @@ async fn release(
              when {verb}"
         )
     })
+}
+
+/// Like [`Shared::free`], for a named operator. A release names one key but ends the whole grant,
+/// so the operator needs the right to all its keys.
+///
+/// # Errors
+/// If the grant has a key outside the operator's prefixes. The message doesn't name that key.
+fn free_within(
+    rights: &OperatorRights,
+    shared: &Shared,
+    key: &str,
+    token: Token,
+) -> Result<Option<ClientInfo>, String> {
+    let is_allowed = shared.read_locks(|table, _, _| {
+        let mut keys = table.keys_of_grant(token.get(), key.as_bytes()).peekable();
+        keys.peek().is_some().then(|| keys.all(|key| rights.may_see(key)))
+    });
+    match is_allowed {
+        // A grant's keys never change, so the check still holds.
+        Some(true) => Ok(shared.free(key.as_bytes(), token)),
+        Some(false) => Err(format!(
+            "the key {key} is held together with keys that operator {} may not release, so \
+             nothing was released; ask an operator who may release them all",
+            rights.name()
+        )),
+        // Don't try anyway. Fencing tokens can be guessed, so this one may have been granted since
+        // the check, for keys that nobody has checked.
+        None => Ok(None),
+    }
 }
 
 #[cfg(test)]

@@ -4,7 +4,7 @@
 use super::connection::Session;
 use super::lost::LostConnections;
 use super::mismatch::{Expected, Mismatch};
-use crate::credentials::{ClientCredentials, OperatorTokens};
+use crate::credentials::{ClientCredentials, OperatorLogin, OperatorTokens};
 use crate::driver::Shared;
 use crate::driver::outcomes::Outcome;
 use crate::limits::TLS_PLACE_COUNT;
@@ -36,7 +36,7 @@ use tracing::debug;
 pub(crate) struct ClientAcceptor {
     pub(crate) shared: Arc<Shared>,
     pub(crate) credentials: ClientCredentials,
-    /// `None` unless operators may use the client port.
+    /// `None` if the server has neither a file of operators' tokens nor a rights file.
     pub(crate) operator_tokens: Option<OperatorTokens>,
     /// How long connections stay open after their token is removed. `None` means indefinitely.
     pub(crate) removed_token_grace: Option<Duration>,
@@ -54,9 +54,7 @@ pub(crate) struct ClientAcceptor {
 pub(crate) enum Accepted {
     Client(Session),
     /// An operator opens no session, and so can connect even at the clients' connection limit.
-    Operator {
-        token_line: usize,
-    },
+    Operator(OperatorLogin),
 }
 
 /// Why a handshake failed.
@@ -238,7 +236,7 @@ impl ClientAcceptor {
         Expected {
             has_tls: self.credentials.tls().is_some(),
             has_token: self.credentials.tokens().is_required(),
-            has_operator_token: self.operator_tokens.is_some(),
+            has_operator_token: self.operator_tokens.as_ref().is_some_and(|all| !all.is_empty()),
             is_cluster: self.mode != Mode::Single,
         }
     }
@@ -246,7 +244,7 @@ impl ClientAcceptor {
     fn find_operator(&self, hello: &Hello, proof: &[u8; PROOF_SIZE_BYTES]) -> Option<Accepted> {
         let tokens = self.operator_tokens.as_ref()?;
         let message = proof_message(hello, &operator_fingerprint(&self.fingerprint));
-        Some(Accepted::Operator { token_line: tokens.find(&message, proof)? })
+        tokens.find(&message, proof).map(Accepted::Operator)
     }
 
     /// Counts a failed handshake.

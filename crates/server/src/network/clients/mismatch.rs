@@ -62,7 +62,10 @@ impl fmt::Display for Mismatch {
         })?;
         f.write_str(", and is meant to connect here")?;
         if !has_operator_token {
-            f.write_str(". Admin commands with --url need TICKETING_OPERATOR_TOKEN_FILE")?;
+            f.write_str(
+                ". Admin commands with --url need TICKETING_OPERATOR_TOKEN_FILE, or an `operator` \
+                 line in the rights file",
+            )?;
         }
         Ok(())
     }

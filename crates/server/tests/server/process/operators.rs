@@ -48,17 +48,8 @@ impl Site {
         run(&[arguments, &["--url", &url]].concat(), &[("TICKETING_CLIENT_NAME", "desk".into())])
     }
 
-    /// Authenticates as an operator, and sends these lines.
     fn send(&self, lines: &str) -> TcpStream {
-        let mut stream = connect(self.rig.server.address());
-        let hello = read_hello(&mut stream).expect("a hello");
-        let message = proof_message(&hello, &operator_fingerprint(&SINGLE_FINGERPRINT));
-        let proof = ClientToken::new(OPERATOR.as_bytes()).expect("valid").prove(&message);
-        let mut verdict = [0];
-        stream.write_all(&proof).and_then(|()| stream.read_exact(&mut verdict)).expect("open");
-        assert_eq!(verdict, [VERDICT_ACCEPTED]);
-        stream.write_all(lines.as_bytes()).expect("open");
-        stream
+        send_as(&self.rig, OPERATOR, lines)
     }
 
     fn reload_until(&self, words: &str) {
@@ -67,7 +58,20 @@ impl Site {
     }
 }
 
-fn assert_refused(ended: &Ended, words: &str) {
+/// Authenticates as an operator, and sends these lines.
+pub(super) fn send_as(rig: &Rig, token: &str, lines: &str) -> TcpStream {
+    let mut stream = connect(rig.server.address());
+    let hello = read_hello(&mut stream).expect("a hello");
+    let message = proof_message(&hello, &operator_fingerprint(&SINGLE_FINGERPRINT));
+    let proof = ClientToken::new(token.as_bytes()).expect("valid").prove(&message);
+    let mut verdict = [0];
+    stream.write_all(&proof).and_then(|()| stream.read_exact(&mut verdict)).expect("open");
+    assert_eq!(verdict, [VERDICT_ACCEPTED]);
+    stream.write_all(lines.as_bytes()).expect("open");
+    stream
+}
+
+pub(super) fn assert_refused(ended: &Ended, words: &str) {
     assert!(!ended.status.success() && ended.output.is_empty(), "{}", ended.output);
     assert!(ended.errors.contains(words) && !ended.errors.contains("secret"), "{}", ended.errors);
 }

@@ -82,3 +82,30 @@ fn a_node_differs_while_it_accepts_a_token_that_the_others_have_deleted() {
     eventually("the nodes agree", || shows(None));
     cluster.ready(2);
 }
+
+#[test]
+fn named_operators_are_compared_and_limited_in_a_cluster() {
+    let (mut cluster, token) = (Cluster::new(), file(OPERATOR));
+    let application = "application shop\ntoken secret-of-the-shop\nprefix shop/\n";
+    let with_erin = format!("{application}operator erin release {} shop/\n", path(&token));
+    let files = [&with_erin, &with_erin, application].map(file);
+    for (slot, rights) in files.iter().enumerate() {
+        cluster.start(slot, &[("TICKETING_RIGHTS_FILE", path(rights))]);
+    }
+    let shows = |line| cluster.status(0).expect("it answers").value("differs") == line;
+    eventually("the difference is shown", || shows(Some("slot=2 settings=operator_tokens")));
+    std::fs::write(&files[2], &with_erin).expect("written");
+    cluster.nodes[2].as_ref().expect("it runs").signal("HUP").expect("it runs");
+    eventually("the nodes agree", || shows(None));
+
+    let hosts: Vec<_> = cluster.identity.slots.iter().map(|it| it.clients.to_string()).collect();
+    let fingerprint = base16ct::lower::encode_string(&cluster.identity.fingerprint);
+    let url = format!("ticketing://{OPERATOR}@{}?fingerprint={fingerprint}", hosts.join(","));
+    let (leader, mut client) = cluster.leader();
+    let released = ["bank/1", "shop/1"].map(|key| {
+        let token = client.take(2, key, 250).get().to_string();
+        run(&["release", key, "--token", &token, "--url", &url], &[]).status.success()
+    });
+    assert_eq!(released, [false, true]);
+    cluster.wait_for_log(leader, &[r#"key="shop/1""#, r#"released_by="erin""#]);
+}

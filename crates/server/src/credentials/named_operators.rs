@@ -1,0 +1,141 @@
+//! The operators that a rights file names, with their rights and tokens.
+
+use super::ReadFile;
+use super::applications::{Applications, token_list};
+use super::rights_file::{OperatorLine, check_token_count};
+use std::sync::Arc;
+use ticketing_auth::{ClientToken, PROOF_SIZE_BYTES};
+use ticketing_engine::requests::access::logins::TokenId;
+use ticketing_engine::requests::access::rights::Rights;
+
+/// The name of an operator, and what it may do.
+#[derive(Debug, PartialEq, Eq)]
+pub(crate) struct OperatorRights {
+    /// Private, so that these rights can't end up in a client's login.
+    keys: Rights,
+    may_release: bool,
+}
+
+impl OperatorRights {
+    fn new(OperatorLine { name, may_release, prefixes, .. }: &OperatorLine) -> Self {
+        let keys = Rights::new(name, prefixes.iter().map(String::as_str), None);
+        Self { keys, may_release: *may_release }
+    }
+
+    pub(crate) fn name(&self) -> &str {
+        self.keys.name()
+    }
+
+    /// Whether the operator may release the keys that it may see.
+    pub(crate) const fn may_release(&self) -> bool {
+        self.may_release
+    }
+
+    pub(crate) fn may_see(&self, key: &[u8]) -> bool {
+        self.keys.allows(key)
+    }
+
+    /// Whether a key that begins with `prefix` can be one that the operator may see.
+    pub(crate) fn may_see_some(&self, prefix: &[u8]) -> bool {
+        self.may_see(prefix) || self.prefixes().any(|own| own.starts_with(prefix))
+    }
+
+    pub(super) fn prefixes(&self) -> impl Iterator<Item = &[u8]> {
+        self.keys.prefixes()
+    }
+}
+
+/// A token of a named operator.
+#[derive(Clone, Debug)]
+pub(super) struct NamedToken {
+    /// Where the token is configured, such as `TICKETING_RIGHTS_FILE:3:1`.
+    pub(super) place: String,
+    pub(super) rights: Arc<OperatorRights>,
+    forms: Vec<(TokenId, ClientToken)>,
+}
+
+impl NamedToken {
+    pub(super) fn ids(&self) -> impl Iterator<Item = &TokenId> {
+        self.forms.iter().map(|(id, _)| id)
+    }
+}
+
+/// The tokens of a rights file's `operator` lines, in file order.
+#[derive(Clone, Debug, Default)]
+pub(super) struct NamedOperators(Vec<NamedToken>);
+
+impl NamedOperators {
+    /// Adds the tokens in an operator's token file, and returns any warnings about that file.
+    ///
+    /// A token file that can't be used only disables its operator. If it made the rights file
+    /// invalid, then deleting or emptying a token file would leave its tokens working.
+    ///
+    /// # Errors
+    /// If an application or another operator has one of the tokens, or there are too many tokens.
+    pub(super) fn add(
+        &mut self,
+        operator: &OperatorLine,
+        token_file: &ReadFile,
+        applications: &Applications,
+    ) -> Result<Vec<String>, String> {
+        let OperatorLine { line, name, .. } = operator;
+        let list = match token_list(token_file) {
+            Ok(list) => list,
+            Err(fault) => return Ok(vec![format!("operator {name} is disabled: {fault}")]),
+        };
+
+        let rights = Arc::new(OperatorRights::new(operator));
+        for token in list.tokens() {
+            let forms = token.forms().map(|form| ClientToken::new(form).expect("a valid form"));
+            let token = NamedToken {
+                place: format!("TICKETING_RIGHTS_FILE:{line}:{}", token.line()),
+                rights: Arc::clone(&rights),
+                forms: forms.map(|form| (form.id(), form)).collect(),
+            };
+            if let Some(other) = self.other_owner(&token, applications) {
+                return Err(format!(
+                    "a token of operator {name} is also listed for {other}; give the operator a \
+                     token of its own, such as the output of `openssl rand -hex 32`"
+                ));
+            }
+
+            self.0.push(token);
+            check_token_count(applications.tokens().len() + self.0.len())?;
+        }
+        Ok(list.warnings().to_vec())
+    }
+
+    /// Names the application or the other operator that has this token too, if any.
+    fn other_owner(&self, token: &NamedToken, applications: &Applications) -> Option<String> {
+        token.ids().find_map(|id| {
+            if let Some(other) = applications.listed(id) {
+                return Some(format!("application {}", other.rights.name()));
+            }
+            let other = self.get(id)?.rights.name();
+            (other != token.rights.name()).then(|| format!("operator {other}"))
+        })
+    }
+
+    pub(super) fn tokens(&self) -> &[NamedToken] {
+        &self.0
+    }
+
+    pub(super) fn get(&self, id: &TokenId) -> Option<&NamedToken> {
+        self.0.iter().find(|token| token.ids().any(|other| other == id))
+    }
+
+    /// Finds the token that produced `proof`. Checks the proof against every token, so the duration
+    /// of that check doesn't reveal which matched.
+    pub(super) fn find(
+        &self,
+        message: &[u8],
+        proof: &[u8; PROOF_SIZE_BYTES],
+    ) -> Option<&NamedToken> {
+        let forms = self.0.iter().flat_map(|token| &token.forms);
+        let matching = forms.filter(|(_, form)| form.accepts(message, proof));
+        self.get(matching.fold(None, |_, (id, _)| Some(id))?)
+    }
+}
+
+#[cfg(test)]
+mod tests;

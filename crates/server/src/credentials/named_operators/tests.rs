@@ -1,0 +1,288 @@
+//! `operator` lines as people write and edit them, read from real files.
+
+use super::super::comparison::{COMPARED, OwnSettings};
+use super::super::files::Occasion;
+use super::super::{ClientCredentials, Files, OperatorLogin, OperatorTokens, operator_tokens};
+use super::*;
+use crate::config::Settings;
+use crate::limits::APPLICATION_TOKEN_COUNT_MAX;
+use clap::Parser;
+use std::fs;
+use tempfile::TempDir;
+use ticketing_auth::PeerTokens;
+
+const SHOP: &str = "the-secret-of-the-shop";
+const CAROL: &str = "the-secret-of-carol";
+const ERIN: &str = "the-secret-of-erin";
+const OTHER: &str = "the-secret-of-someone-else";
+const OF_SHOP: &str = "application shop\ntoken the-secret-of-the-shop\nprefix shop/\n";
+const OF_CAROL: &str = "operator carol read carol.token all-keys\n";
+const OF_ERIN: &str = "operator erin release erin.token shop/ order-\n";
+/// The flag for a file of unlimited operators' tokens, which begins with [`OTHER`].
+const UNLIMITED: &[&str] = &["--operator-token-file", "other.token"];
+
+/// The parts of a server that decide what an operator may do. It opens no socket.
+struct Rig {
+    home: TempDir,
+    settings: Settings,
+    files: Files,
+    clients: ClientCredentials,
+    operators: OperatorTokens,
+}
+
+impl Rig {
+    /// Starts with a rights file of the shop and these lines.
+    fn start(lines: &str, flags: &[&str]) -> Result<Self, String> {
+        let home = tempfile::tempdir().expect("a directory");
+        let rights = format!("{OF_SHOP}{lines}");
+        let tokens = [("carol.token", CAROL), ("erin.token", ERIN), ("other.token", OTHER)];
+        for (name, content) in tokens.into_iter().chain([("rights", &*rights)]) {
+            fs::write(home.path().join(name), content).expect("written");
+        }
+
+        let arguments = ["server", "--rights-file", "rights"].iter().chain(flags);
+        let settings = Settings::parse_from(arguments.map(|word| {
+            let path = home.path().join(word);
+            if path.exists() { path } else { word.into() }
+        }));
+        let mut files = Files::default();
+        let clients = ClientCredentials::read(&settings, &mut files).map_err(|e| e.to_string())?;
+        let operators = operator_tokens(&settings, &mut files).map_err(|e| e.to_string())?;
+        Ok(Self { home, settings, files, clients, operators: operators.expect("a rights file") })
+    }
+
+    fn replace(&mut self, name: &str, content: &str) {
+        fs::write(self.home.path().join(name), content).expect("written");
+        self.files.check(Occasion::Request, 0);
+    }
+
+    fn login(&self, token: &str) -> Option<OperatorLogin> {
+        self.operators.find(b"message", &prove(token))
+    }
+
+    fn faults(&mut self) -> String {
+        self.files.faults(0).join("\n")
+    }
+
+    /// The number that this server would report to other nodes for a setting.
+    fn number(&self, setting: &str) -> u32 {
+        let tokens = self.files.client_tokens().expect("read");
+        let mut own = OwnSettings::new(&self.settings, tokens, self.files.operator_tokens());
+        let peers = PeerTokens::from_value("peers", "the-secret-of-the-nodes").expect("valid");
+        own.numbers(&peers)[COMPARED.iter().position(|it| it.name == setting).expect(setting)]
+    }
+}
+
+fn prove(token: &str) -> [u8; PROOF_SIZE_BYTES] {
+    ClientToken::new(token.as_bytes()).expect("valid").prove(b"message")
+}
+
+fn named(name: &str, may_release: bool, prefixes: &[&str]) -> Option<OperatorLogin> {
+    let keys = Rights::new(name, prefixes.iter().copied(), None);
+    Some(OperatorLogin::Named(Arc::new(OperatorRights { keys, may_release })))
+}
+
+fn carol() -> Option<OperatorLogin> {
+    named("carol", false, &[""])
+}
+
+fn erin() -> Option<OperatorLogin> {
+    named("erin", true, &["shop/", "order-"])
+}
+
+fn fault(lines: &str) -> String {
+    let message = Rig::start(lines, &[]).err().expect(lines);
+    assert!(!message.contains("secret"), "{message}");
+    message
+}
+
+#[test]
+fn every_usual_way_to_save_the_lines_gives_the_same_rights() {
+    let clean = [OF_CAROL, OF_ERIN].concat();
+    for lines in [
+        clean.clone(),
+        clean.trim_end().into(),
+        clean.replace('\n', "\r\n"),
+        clean.replace(' ', " \t"),
+        clean.replace('\n', " # may also release bank/\n  "),
+        clean.replace('\n', " #bank/\n"),
+        format!("{OF_CAROL}application erin\nall-keys\n{OF_ERIN}"),
+    ] {
+        let rig = Rig::start(&lines, &[]).expect(&lines);
+        assert_eq!([CAROL, ERIN, SHOP].map(|token| rig.login(token)), [carol(), erin(), None]);
+        let is_client = |token| rig.clients.tokens().find(b"message", &prove(token)).is_some();
+        assert_eq!([CAROL, ERIN, SHOP].map(is_client), [false, false, true]);
+    }
+}
+
+#[test]
+fn a_mistake_is_named_with_its_line_and_no_token_is_shown() {
+    for (line, expected) in [
+        ("operator", "line 4: `operator` needs a name"),
+        ("operator erin release erin.token", "line 4: `operator` needs a name"),
+        ("operator erin release erin.token # shop/", "line 4: `operator` needs a name"),
+        ("operator erin the-secret-of-erin a b", "line 4: expected `read` or `release`"),
+        ("operator a/secret= read erin.token a", "line 4: the name is invalid"),
+        ("operator erin read 'erin.token' a", "line 4: the path contains quotes"),
+        ("operator erin read erin.token shop/*", "line 4: the prefix shop/* ends with *"),
+        ("operator erin read erin.token a, b", "line 4: the prefix a, contains a comma; separate"),
+        ("operator erin read erin.token a all-keys", "`all-keys` must stand alone"),
+        ("operator erin read erin.token all-keys a", "`all-keys` must stand alone"),
+        ("operator erin read erin.token release a", "`release` cannot be an operator's prefix"),
+        ("operator erin read erin.token prefix a", "`prefix` cannot be an operator's prefix"),
+        ("operator erin read erin.token a\nprefix b", "line 5: this line follows an `operator`"),
+        ("operator erin read erin.token a\nall-keys", "line 5: this line follows an `operator`"),
+        ("operator a read erin.token a\noperator a read b b", "a is already defined on line 4"),
+        ("operator a read erin.token a\noperator b read erin.token a", "listed for operator a"),
+        (
+            "operator a read erin.token a\napplication b\ntoken-file erin.token\nall-keys",
+            "line 4: a token of operator a is also listed for application b",
+        ),
+    ] {
+        let message = fault(line);
+        assert!(message.contains(expected), "{line}: {message}");
+    }
+
+    let many = (0..APPLICATION_TOKEN_COUNT_MAX).map(|at| format!("operator {at} read {at} a\n"));
+    assert!(fault(&many.collect::<String>()).contains("more than 256 tokens"));
+}
+
+#[test]
+fn a_line_that_is_appended_without_a_newline_is_refused() {
+    let token = format!("token {OTHER}");
+    let appended = [
+        "operator dan read other.token bank/",
+        "application bank",
+        "prefix bank/",
+        "all-keys",
+        "token-file other.token",
+        "connections 5",
+        &token,
+    ];
+    for last in [OF_CAROL, OF_ERIN].map(str::trim_end) {
+        for line in appended {
+            for indent in ["", "  "] {
+                assert!(fault(&format!("{last}{indent}{line}")).contains("line 4: if two lines"));
+            }
+        }
+        assert!(fault(&format!("{last}# for the bank")).contains("line 4: if two lines"));
+    }
+    for last in ["prefix a", "all-keys", "token-file other.token", "connections 5", &token] {
+        assert!(fault(&format!("{last}{OF_ERIN}")).contains("line 4: "));
+    }
+
+    let rig = Rig::start("operator erin read erin.token a/ refresh-token", &[]).expect("valid");
+    assert_eq!(rig.login(ERIN), named("erin", false, &["a/", "refresh-token"]));
+}
+
+#[test]
+fn a_token_file_that_cannot_be_used_disables_only_its_operator() {
+    let commented = format!("# {CAROL}\n");
+    for content in [None, Some(""), Some(&*commented), Some("short"), Some("{{token_of_carol}}")] {
+        let mut rig = Rig::start(&[OF_CAROL, OF_ERIN].concat(), &[]).expect("valid");
+        match content {
+            Some(content) => rig.replace("carol.token", content),
+            None => fs::remove_file(rig.home.path().join("carol.token")).expect("there"),
+        }
+        rig.files.check(Occasion::Request, 0);
+
+        assert_eq!(
+            ([CAROL, ERIN].map(|it| rig.login(it)), rig.faults()),
+            ([None, erin()], "".into())
+        );
+        let warnings = rig.files.warnings().concat();
+        assert!(warnings.contains("line 4: operator carol is disabled: "), "{warnings}");
+
+        rig.replace("carol.token", &format!("{OTHER}\n{CAROL}\n"));
+        assert_eq!([CAROL, OTHER].map(|token| rig.login(token)), [carol(), carol()]);
+    }
+}
+
+#[test]
+fn a_refused_takeover_keeps_no_deleted_or_narrowed_right() {
+    let of_bank = format!("token {OTHER}\nprefix bank/\n");
+    let mut rig =
+        Rig::start(&format!("application bank\n{of_bank}{OF_CAROL}{OF_ERIN}"), &[]).expect("valid");
+
+    rig.replace("rights", &format!("{OF_SHOP}{of_bank}operator erin read erin.token shop/"));
+    assert!(rig.faults().contains("has taken over lines of bank"));
+    assert_eq!([CAROL, ERIN].map(|it| rig.login(it)), [None, named("erin", false, &["shop/"])]);
+}
+
+#[test]
+fn no_reload_adds_an_operator_beyond_loopback_without_tls() {
+    let mut rig = Rig::start("", &["--listen", "127.0.0.1:1,192.0.2.1:1"]).expect("valid");
+    rig.replace("rights", &[OF_SHOP, OF_CAROL].concat());
+    assert!(rig.faults().contains("line 4: 192.0.2.1:1 is not a loopback address"));
+    assert!(rig.login(CAROL).is_none() && rig.operators.is_empty());
+}
+
+#[test]
+fn a_token_that_clients_have_too_is_no_operators() {
+    let conflict = "TICKETING_RIGHTS_FILE:4:1: clients have this token too";
+    let message = Rig::start(OF_CAROL, &["--token", CAROL]).err().expect("a conflict");
+    assert!(message.contains(conflict), "{message}");
+
+    let mut rig = Rig::start(OF_CAROL, &["--token", OTHER]).expect("valid");
+    let quoted = format!("'{OTHER}'");
+    rig.replace("carol.token", &format!("{quoted}\n{CAROL}\n"));
+    assert_eq!([OTHER, &quoted, CAROL].map(|token| rig.login(token)), [None, None, carol()]);
+    assert!(rig.files.warnings().concat().contains(conflict));
+}
+
+#[test]
+fn a_token_that_is_also_unlimited_has_only_the_rights_of_its_line() {
+    let mut at_start =
+        Rig::start("operator carol read other.token all-keys", UNLIMITED).expect("ok");
+    assert_eq!(at_start.login(OTHER), carol());
+    assert!(at_start.faults().contains("TOKEN_FILE:1: operator carol has this token too"));
+
+    let mut rig = Rig::start(OF_CAROL, UNLIMITED).expect("valid");
+    let quoted = format!("'{CAROL}'");
+    rig.replace("other.token", &format!("{OTHER}\n{quoted}\n"));
+    let unlimited = Some(OperatorLogin::Unlimited { token_line: 1 });
+    assert_eq!([OTHER, CAROL, &quoted].map(|it| rig.login(it)), [unlimited, carol(), carol()]);
+    assert!(rig.faults().contains("TOKEN_FILE:2: operator carol has this token too"));
+
+    for _ in 0..2 {
+        rig.replace("rights", OF_SHOP);
+        assert!(rig.faults().contains("TOKEN_FILE:2: this token was removed from operator carol"));
+    }
+    rig.replace("other.token", OTHER);
+    assert_eq!((rig.login(CAROL), rig.faults()), (None, String::new()));
+}
+
+#[test]
+fn nodes_compare_operators_without_affecting_the_choice_of_a_leader() {
+    let numbers = |lines: &str| {
+        let rig = Rig::start(lines, UNLIMITED).expect(lines);
+        (rig.number("rights"), rig.number("operator_tokens"))
+    };
+    let (rights, operators) = numbers(&[OF_CAROL, OF_ERIN].concat());
+    let moved = format!("\noperator erin release erin.token order- shop/\n{OF_CAROL}");
+    assert_eq!(numbers(&moved), (rights, operators));
+
+    for (old, new) in [
+        (OF_ERIN, ""),
+        ("erin release", "dan release"),
+        ("release", "read"),
+        ("erin.token", "other.token"),
+        (" order-", ""),
+    ] {
+        let changed = numbers(&format!("{OF_CAROL}{}", OF_ERIN.replace(old, new)));
+        assert!(changed.0 == rights && changed.1 != operators, "{old}");
+    }
+}
+
+/// Otherwise a cluster would report a difference throughout an upgrade.
+#[test]
+fn without_operator_lines_nodes_report_the_hash_of_0_1_11() {
+    let peers = PeerTokens::from_value("peers", "the-secret-of-the-nodes").expect("valid");
+    let id = ClientToken::new(OTHER.as_bytes()).expect("valid").id();
+    for (flags, ids) in [(&[][..], &[][..]), (UNLIMITED, &id)] {
+        let message = [&b"settings to compare"[..], blake3::hash(ids).as_bytes()].concat();
+        let released = peers.prove(0, ticketing_auth::PeerSide::Dialer, &message);
+        let number = Rig::start("", flags).expect("valid").number("operator_tokens");
+        assert_eq!(number.to_be_bytes(), released[..4]);
+    }
+}
