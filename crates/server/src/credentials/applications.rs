@@ -2,10 +2,11 @@
 
 use super::named_operators::NamedOperators;
 use super::rights_file::{RightsFile, Section, TokenLine, check_token_count};
+use super::token_file::token_list;
 use super::{Facts, Loaded, ReadFile, RightsError};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
-use ticketing_auth::{ClientToken, Lookalike, PROOF_SIZE_BYTES, TokenError, TokenList, excerpt};
+use ticketing_auth::{ClientToken, PROOF_SIZE_BYTES, TokenList, excerpt};
 use ticketing_engine::requests::access::logins::{Login, TokenId};
 use ticketing_engine::requests::access::rights::Rights;
 
@@ -143,8 +144,10 @@ impl Applications {
         let mut operators = NamedOperators::default();
         for operator in &file.operators {
             let read = token_files.next().expect("one for each operator");
-            let added = operators.add(operator, read, &value);
-            let texts = added.map_err(|fault| file.fault(operator.line, &fault))?;
+            let fault = |fault: String| file.fault(operator.line, &fault);
+            let application_of = |id: &TokenId| Some(value.listed(id)?.rights.name());
+            let texts = operators.add(operator, read, application_of).map_err(fault)?;
+            check_token_count(value.tokens.len() + operators.tokens().len()).map_err(fault)?;
             warnings.extend(texts.into_iter().map(|text| (operator.line, text)));
         }
         value.operators = operators;
@@ -317,33 +320,6 @@ fn rights_of(section: &Section) -> Result<Arc<Rights>, String> {
         return Err(format!("{name} has no keys; add the line `prefix PREFIX` or `all-keys`"));
     }
     Ok(Arc::new(Rights::new(name, prefixes.iter().map(String::as_str), *connection_count_max)))
-}
-
-/// Parses a token file. If the file can't be read, the error omits its path, in case the operator
-/// wrote a token there by mistake.
-pub(super) fn token_list(ReadFile { path, content }: &ReadFile) -> Result<TokenList, String> {
-    let content = content.as_ref().map_err(|reason| {
-        format!(
-            "its token file cannot be read: {reason}; check its permissions and its path, which is \
-             relative to the rights file's directory"
-        )
-    })?;
-    let list = TokenList::from_content(path, content).map_err(|error| match error {
-        TokenError::FileEmpty { .. } => {
-            "its token file is empty; add a token to it, or delete this line".into()
-        }
-        TokenError::FileLine { line, fault, .. } => format!(
-            "line {line} of its token file: {fault}; use a random token, or delete this line"
-        ),
-        other => other.to_string(),
-    })?;
-
-    let is_placeholder = |form| Lookalike::of(form) == Some(Lookalike::Placeholder);
-    if let Some(token) = list.tokens().iter().find(|token| token.forms().any(is_placeholder)) {
-        let remedy = "replace it with a random token";
-        return Err(format!("line {} of its token file is a placeholder; {remedy}", token.line()));
-    }
-    Ok(list)
 }
 
 #[cfg(test)]

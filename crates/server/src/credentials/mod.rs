@@ -21,6 +21,7 @@ mod rights_file;
 mod sources;
 #[cfg(test)]
 mod tests;
+mod token_file;
 mod usage;
 
 use client_tokens::ClientTokens;

@@ -1,8 +1,8 @@
 //! The operators that a rights file names, with their rights and tokens.
 
 use super::ReadFile;
-use super::applications::{Applications, token_list};
-use super::rights_file::{OperatorLine, check_token_count};
+use super::rights_file::OperatorLine;
+use super::token_file::token_list;
 use std::sync::Arc;
 use ticketing_auth::{ClientToken, PROOF_SIZE_BYTES};
 use ticketing_engine::requests::access::logins::TokenId;
@@ -66,17 +66,18 @@ pub(super) struct NamedOperators(Vec<NamedToken>);
 
 impl NamedOperators {
     /// Adds the tokens in an operator's token file, and returns any warnings about that file.
+    /// `application_of` returns the name of the application that has a token, if any does.
     ///
     /// A token file that can't be used only disables its operator. If it made the rights file
     /// invalid, then deleting or emptying a token file would leave its tokens working.
     ///
     /// # Errors
-    /// If an application or another operator has one of the tokens, or there are too many tokens.
-    pub(super) fn add(
+    /// If an application or another operator has one of the tokens.
+    pub(super) fn add<'a>(
         &mut self,
         operator: &OperatorLine,
         token_file: &ReadFile,
-        applications: &Applications,
+        application_of: impl Fn(&TokenId) -> Option<&'a str>,
     ) -> Result<Vec<String>, String> {
         let OperatorLine { line, name, .. } = operator;
         let list = match token_list(token_file) {
@@ -92,24 +93,26 @@ impl NamedOperators {
                 rights: Arc::clone(&rights),
                 forms: forms.map(|form| (form.id(), form)).collect(),
             };
-            if let Some(other) = self.other_owner(&token, applications) {
+            if let Some(other) = self.other_owner(&token, &application_of) {
                 return Err(format!(
                     "a token of operator {name} is also listed for {other}; give the operator a \
                      token of its own, such as the output of `openssl rand -hex 32`"
                 ));
             }
-
             self.0.push(token);
-            check_token_count(applications.tokens().len() + self.0.len())?;
         }
         Ok(list.warnings().to_vec())
     }
 
     /// Names the application or the other operator that has this token too, if any.
-    fn other_owner(&self, token: &NamedToken, applications: &Applications) -> Option<String> {
+    fn other_owner<'a>(
+        &self,
+        token: &NamedToken,
+        application_of: impl Fn(&TokenId) -> Option<&'a str>,
+    ) -> Option<String> {
         token.ids().find_map(|id| {
-            if let Some(other) = applications.listed(id) {
-                return Some(format!("application {}", other.rights.name()));
+            if let Some(other) = application_of(id) {
+                return Some(format!("application {other}"));
             }
             let other = self.get(id)?.rights.name();
             (other != token.rights.name()).then(|| format!("operator {other}"))

@@ -126,10 +126,10 @@ fn a_mistake_is_named_with_its_line_and_no_token_is_shown() {
         ("operator erin read 'erin.token' a", "line 4: the path contains quotes"),
         ("operator erin read erin.token shop/*", "line 4: the prefix shop/* ends with *"),
         ("operator erin read erin.token a, b", "line 4: the prefix a, contains a comma; separate"),
-        ("operator erin read erin.token a all-keys", "`all-keys` must stand alone"),
-        ("operator erin read erin.token all-keys a", "`all-keys` must stand alone"),
-        ("operator erin read erin.token release a", "`release` cannot be an operator's prefix"),
-        ("operator erin read erin.token prefix a", "`prefix` cannot be an operator's prefix"),
+        ("operator erin read erin.token a all-keys", "`all-keys` does not stand alone"),
+        ("operator erin read erin.token all-keys a", "`all-keys` does not stand alone"),
+        ("operator erin read erin.token release a", "`release` is among the prefixes"),
+        ("operator erin read erin.token prefix a", "`prefix` is among the prefixes"),
         ("operator erin read erin.token a\nprefix b", "line 5: this line follows an `operator`"),
         ("operator erin read erin.token a\nall-keys", "line 5: this line follows an `operator`"),
         ("operator a read erin.token a\noperator a read b b", "a is already defined on line 4"),
@@ -162,10 +162,12 @@ fn a_line_that_is_appended_without_a_newline_is_refused() {
     for last in [OF_CAROL, OF_ERIN].map(str::trim_end) {
         for line in appended {
             for indent in ["", "  "] {
-                assert!(fault(&format!("{last}{indent}{line}")).contains("line 4: if two lines"));
+                assert!(
+                    fault(&format!("{last}{indent}{line}")).contains("if two lines were joined")
+                );
             }
         }
-        assert!(fault(&format!("{last}# for the bank")).contains("line 4: if two lines"));
+        assert!(fault(&format!("{last}# for the bank")).contains("if two lines were joined"));
     }
     for last in ["prefix a", "all-keys", "token-file other.token", "connections 5", &token] {
         assert!(fault(&format!("{last}{OF_ERIN}")).contains("line 4: "));

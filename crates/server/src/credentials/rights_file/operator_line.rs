@@ -36,8 +36,8 @@ impl OperatorLine {
             [] => return Err(incomplete()),
             ["all-keys"] => vec![String::new()],
             _ => {
-                check_prefixes(keys)?;
-                keys.iter().map(|word| prefix(word)).collect::<Result<_, _>>()?
+                check_single_line(keys)?;
+                keys.iter().map(|word| operators_prefix(word)).collect::<Result<_, _>>()?
             }
         };
         Ok(Self { line, name: (*name).into(), may_release, prefixes, token_path })
@@ -54,25 +54,30 @@ fn incomplete() -> String {
 /// Refuses prefixes that look like the words of another line. A line that is appended to a file
 /// without a final newline joins the last line, and its words would give the operator more keys.
 /// Unless that line is indented, its first word sticks to the last prefix.
-fn check_prefixes(prefixes: &[&str]) -> Result<(), String> {
+fn check_single_line(prefixes: &[&str]) -> Result<(), String> {
     for (at, word) in prefixes.iter().enumerate() {
         let is_last = at + 1 == prefixes.len();
-        let fault = if word.contains("all-keys") {
-            "`all-keys` must stand alone; remove it or the prefixes".into()
+        let (fault, remedy) = if word.contains("all-keys") {
+            ("`all-keys` does not stand alone".into(), "keep only it or only the prefixes")
         } else if KEYWORDS.contains(word) || matches!(*word, "read" | "release") {
-            format!("`{word}` cannot be an operator's prefix; remove it, or add a separator to it")
-        } else if word.contains(',') {
-            // The advice for an application, a line for each prefix, doesn't work here.
-            let word = excerpt(word);
-            return Err(format!("the prefix {word} contains a comma; separate prefixes by spaces"));
+            (format!("`{word}` is among the prefixes"), "remove that word")
         } else if word.contains('#') {
-            format!("the prefix {} contains #; end the prefix before it", excerpt(word))
+            (format!("the prefix {} contains #", excerpt(word)), "end the prefix before the #")
         } else if !is_last && KEYWORDS.iter().any(|keyword| word.ends_with(keyword)) {
-            format!("the prefix {} ends with a keyword; make it the last prefix", excerpt(word))
+            (format!("the prefix {} ends with a keyword", excerpt(word)), "list that prefix last")
         } else {
             continue;
         };
-        return Err(format!("if two lines were joined here, separate them. Otherwise, {fault}"));
+        return Err(format!("{fault}; if two lines were joined, separate them, or else {remedy}"));
     }
     Ok(())
+}
+
+fn operators_prefix(word: &str) -> Result<String, String> {
+    // The advice that `prefix` gives for a comma, a line for each prefix, only suits applications.
+    if word.contains(',') {
+        let word = excerpt(word);
+        return Err(format!("the prefix {word} contains a comma; separate prefixes with spaces"));
+    }
+    prefix(word)
 }
