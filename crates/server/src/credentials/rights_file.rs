@@ -4,6 +4,7 @@
 mod operator_line;
 
 use super::{ReadFile, RightsError};
+use crate::config::check_prefix;
 use crate::limits::{
     APPLICATION_NAME_SIZE_BYTES_MAX, APPLICATION_TOKEN_COUNT_MAX, RIGHTS_FILE_SIZE_BYTES_MAX,
 };
@@ -14,8 +15,6 @@ use ticketing_auth::{
     ClientToken, Lookalike, TOKEN_SIZE_BYTES_MAX, TOKEN_SIZE_BYTES_MIN, bare, excerpt,
     has_placeholder, is_unfilled_token, trimmed_lines, visible, visible_path,
 };
-use ticketing_wire_codec::check_key;
-use ticketing_wire_codec::limits::KEY_SIZE_BYTES_MAX;
 
 pub(super) use operator_line::OperatorLine;
 
@@ -279,18 +278,13 @@ fn is_plain(value: &str) -> bool {
 }
 
 fn prefix(value: &str) -> Result<String, String> {
-    let fault = if !is_plain(value) {
-        "contains quotes or invisible characters; remove them".into()
-    } else if value.ends_with('*') {
-        "ends with *, but wildcards are not supported; remove the *, or use `all-keys`".into()
-    } else if value.contains(',') {
-        "contains a comma; put each prefix on its own line".into()
-    } else if check_key(value.as_bytes()).is_err() {
-        format!("is longer than the longest possible key; use at most {KEY_SIZE_BYTES_MAX} bytes")
-    } else {
-        return Ok(value.into());
-    };
-    Err(format!("the prefix {} {fault}", excerpt(value)))
+    if value.contains(',') {
+        let value = excerpt(value);
+        return Err(format!(
+            "the prefix {value} contains a comma; put each prefix on its own line"
+        ));
+    }
+    check_prefix(value).map(|()| value.into())
 }
 
 /// Warns about a prefix that looks like a placeholder or a comment. Paths and ordinary brackets
