@@ -180,8 +180,7 @@ impl LockTable {
         let token = self.begin_holding(index);
         let Node { owner, key_count, lease_seconds, .. } = *self.store.nodes().get(index);
         self.emit(Event::Granted { owner, token, key_count, lease_seconds }, events);
-        let change = GrantChange::Granted(owner.session);
-        events.grant_changed(token, change, || self.store.keys_of(index));
+        self.report_change(index, token, GrantChange::Granted(owner.session), events);
     }
 
     /// Makes the request the holder of its keys, and returns its new token.

@@ -236,7 +236,7 @@ impl LockTable {
         self.export_before_change(grant);
         let Node { state, number: token, .. } = *self.store.nodes().get(grant);
         assert!(state == State::Holding);
-        events.grant_changed(token, how, || self.store.keys_of(grant));
+        self.report_change(grant, token, how, events);
         events.held(self.store.held_nanoseconds(grant, self.clock));
         self.store.stop_holding(grant);
         self.leave_queues(grant, events);

@@ -104,7 +104,11 @@ impl LockTable {
                     FastPath::Done(token) => {
                         let granted = Event::Granted { owner, token, key_count: 1, lease_seconds };
                         self.emit(granted, events);
-                        events.grant_changed(token, GrantChange::Granted(owner.session), || [key]);
+                        events.grant_changed(
+                            token,
+                            GrantChange::Granted(owner.session),
+                            move || [key],
+                        );
                     }
                     FastPath::Unfinished(admitted) => {
                         self.finish_acquire(request, &[key], admitted, events);
@@ -115,7 +119,7 @@ impl LockTable {
                 FastPath::Done(held_nanoseconds) => {
                     self.emit(Event::Released { owner }, events);
                     events.held(held_nanoseconds);
-                    events.grant_changed(token, GrantChange::Released, || [key]);
+                    events.grant_changed(token, GrantChange::Released, move || [key]);
                 }
                 FastPath::Unfinished(grant) => self.finish_release(owner, grant, &[key], events),
             },

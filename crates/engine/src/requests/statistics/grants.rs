@@ -55,13 +55,26 @@ impl GrantLog {
         }
     }
 
+    /// Records a change for each of a grant's keys that is logged. The keys are looked up in here,
+    /// so that the code for it stays out of the lock table's hot paths.
     #[cold]
     #[inline(never)]
-    pub(crate) fn record(&mut self, key: &[u8], token: u64, change: GrantChange) {
-        if !self.keys.allows(key) {
-            return;
+    pub(crate) fn record<'k, K>(
+        &mut self,
+        token: u64,
+        change: GrantChange,
+        keys: impl FnOnce() -> K,
+    ) where
+        K: IntoIterator<Item = &'k [u8]>,
+    {
+        for key in keys() {
+            if self.keys.allows(key) {
+                self.push(key, token, change);
+            }
         }
+    }
 
+    fn push(&mut self, key: &[u8], token: u64, change: GrantChange) {
         self.number_last += 1;
         if self.pending.len() == GRANT_LOG_RECORD_COUNT_MAX {
             self.dropped_count += 1;

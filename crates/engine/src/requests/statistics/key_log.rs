@@ -67,7 +67,7 @@ impl<S: EventSink> EventSink for KeyLogging<'_, S> {
         K: IntoIterator<Item = &'k [u8]>,
     {
         if let Some(grants) = &mut self.log.grants {
-            keys().into_iter().for_each(|key| grants.record(key, token, change));
+            grants.record(token, change, keys);
         }
     }
 }
