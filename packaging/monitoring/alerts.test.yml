@@ -609,6 +609,18 @@ tests:
     promql_expr_test:
       - { expr: 'count_over_time(ALERTS{alertstate="firing"}[90m])', eval_time: 90m, exp_samples: [] }
 
+  - name: an application that is idle every night, beside a stale cron job
+    interval: 1m
+    input_series:
+      - series: ticketing_token_connections{job="ticketing-a", instance="a0", application="shop", token="a"}
+        values: 2x839 0x599 2x839 0x59
+      - series: ticketing_handshakes_total{job="ticketing-a", instance="a0", outcome="wrong_token"}
+        values: 0x1439 0+1x899
+      - series: ticketing_connections{job="ticketing-a", instance="a0"}
+        values: 1x2339
+    promql_expr_test:
+      - { expr: *firing, eval_time: 38h30m, exp_samples: [] }
+
   - name: acquires keep failing behind a long hold
     interval: 1m
     input_series:

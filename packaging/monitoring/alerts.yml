@@ -101,12 +101,14 @@ groups:
           runbook_url: https://ticketing.example/ticketing/blob/main/docs/src/runbooks.md#ticketingclientslockedout
 
       # A refused handshake names no application, so look for one that is usually connected and now is not.
+      # One that was also away at this time yesterday is probably just idle.
       - alert: TicketingApplicationLockedOut
         expr: |
           avg_over_time(
             (sum by (cluster, namespace, job, application) (ticketing_token_connections{application!=""}) > bool 0)[1d:5m]
           ) > 0.5
           unless sum by (cluster, namespace, job, application) (ticketing_token_connections) > 0
+          unless sum by (cluster, namespace, job, application) (ticketing_token_connections offset 1d) == 0
           and on (cluster, namespace, job) sum by (cluster, namespace, job) (
             rate(ticketing_handshakes_total{outcome=~"certificate_refused|tls_failed|wrong_token"}[2m])
           ) > 0
