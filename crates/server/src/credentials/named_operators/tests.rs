@@ -169,6 +169,9 @@ fn a_line_that_is_appended_without_a_newline_is_refused() {
         }
         assert!(fault(&format!("{last}# for the bank")).contains("if two lines were joined"));
     }
+    for comment in ["// not bank/", ";not bank/"] {
+        assert!(fault(&format!("{} {comment}", OF_ERIN.trim_end())).contains("a comment with #"));
+    }
     for last in ["prefix a", "all-keys", "token-file other.token", "connections 5", &token] {
         assert!(fault(&format!("{last}{OF_ERIN}")).contains("line 4: "));
     }

@@ -74,6 +74,10 @@ fn check_single_line(prefixes: &[&str]) -> Result<(), String> {
 }
 
 fn operators_prefix(word: &str) -> Result<String, String> {
+    // The words of such a comment would give the operator more keys.
+    if word.starts_with("//") || word.starts_with(';') {
+        return Err(format!("{} looks like a comment; begin a comment with #", excerpt(word)));
+    }
     // The advice that `prefix` gives for a comma, a line for each prefix, only suits applications.
     if word.contains(',') {
         let word = excerpt(word);
