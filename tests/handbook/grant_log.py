@@ -128,15 +128,17 @@ def lose_the_leader(processes):
 def write_logs(directory, *logs):
     """Write a file for each text. `11:58+1#7` means that line 7 grants token 1 at that time.
 
-    A `-` is the end of the token's lock, and a `*` is a line about another key.
+    A `-` is the end of the token's lock, and a `*` is a line about another key. A final `L` marks a
+    late line.
     """
     for path in directory.glob("node*.log"):
         path.unlink()
     for slot, log in enumerate(logs):
         lines = ["ticketing-server listening on 127.0.0.1:5225", "7"]
-        for at, kind, token, number in re.findall(r"(\S+)([-+*])(\d+)#(\d+)", log):
+        for at, kind, token, number, late in re.findall(r"(\S+)([-+*])(\d+)#(\d+)(L?)", log):
             line = {"timestamp": f"2027-01-04T{at}:00.000000Z", "message": kind, "token": token}
             line |= {"key": "other" if kind == "*" else KEY, "number": int(number)}
+            line |= {"late": True} if late else {}
             lines.append(json.dumps(line | ({"how": "released"} if kind == "-" else {})))
         (directory / f"node-{slot}.log").write_text("\n".join(lines) + "\n")
 
@@ -155,6 +157,9 @@ def plant_gaps(directory):
         ("unknown", 3, [held, late, late]),
         ("unknown", 5, [held, held]),
         ("unknown", 1, [""]),
+        # The leader died after a grant, which the others only applied after an election.
+        ("unknown", 3, ["11:50+1#1 11:55-1#2 12:05+2#3L 12:10-2#4"] * 2),
+        ("held 2", 3, ["11:50+1#1 11:55-1#2 11:58+2#3L 12:10-2#4"] * 2),
         # A crash, after which the lock never gets an end.
         ("unknown", 1, ["11:50+1#1 12:05*2#1"]),
         ("unknown", 1, ["11:50+1#1"]),

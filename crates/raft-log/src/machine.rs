@@ -13,6 +13,8 @@ pub struct Applied<'a> {
     pub term: u64,
     /// Set if this node proposed the entry and has been the leader ever since.
     pub proposal: Option<ProposalId>,
+    /// Whether this node is in a later term. Such an entry may have been committed long ago.
+    pub is_late: bool,
     /// The entry's payload.
     pub data: &'a [u8],
 }

@@ -123,7 +123,9 @@ impl Replay {
             let Entry { index, term, .. } = *entry;
             match &entry.payload {
                 Payload::Data(data) if data.is_empty() => {}
-                Payload::Data(data) => apply(Applied { index, term, proposal: None, data }, *time)?,
+                Payload::Data(data) => {
+                    apply(Applied { index, term, proposal: None, is_late: true, data }, *time)?
+                }
                 Payload::Membership(change) => {
                     // Skip an invalid change, which also had no effect when it was first applied.
                     if let Ok(after) = saved.membership.after(*change) {

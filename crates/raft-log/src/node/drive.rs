@@ -126,7 +126,8 @@ impl<M: StateMachine> RaftLog<M> {
             self.apply_change(change, proposal, out);
         } else if !entry.data.is_empty() {
             let Entry { index, term, .. } = *entry;
-            machine.apply(Applied { index, term, proposal, data: &entry.data });
+            let is_late = term < self.term();
+            machine.apply(Applied { index, term, proposal, is_late, data: &entry.data });
         }
     }
 

@@ -65,6 +65,7 @@ fn log_some(shared: &Shared, records: &mut Vec<GrantRecord>) -> bool {
 /// most JSON parsers would round such a large number.
 fn log_one(record @ GrantRecord { number, token, change, client, .. }: &GrantRecord) {
     let key = &*String::from_utf8_lossy(record.key());
+    let late = record.is_late.then_some(true);
     let how = match change {
         GrantChange::Granted(_) => {
             return info!(
@@ -75,6 +76,7 @@ fn log_one(record @ GrantRecord { number, token, change, client, .. }: &GrantRec
                 application = client.application(),
                 client = client.address.map(display),
                 number,
+                late,
                 "a lock was granted"
             );
         }
@@ -83,5 +85,5 @@ fn log_one(record @ GrantRecord { number, token, change, client, .. }: &GrantRec
         GrantChange::Withdrawn => "withdrawn",
         GrantChange::Revoked => "revoked",
     };
-    info!(target: log_targets::GRANTS, key, %token, how, number, "a lock has ended");
+    info!(target: log_targets::GRANTS, key, %token, how, number, late, "a lock has ended");
 }

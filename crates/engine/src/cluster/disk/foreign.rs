@@ -79,7 +79,8 @@ fn restore(
     let mut later = entries.iter().filter(|entry| entry.index > applied);
     let fits = later.all(|&Entry { index, term, ref payload }| match payload {
         Payload::Data(data) => {
-            replica.at(end).replay(Applied { index, term, proposal: None, data }, memory_left())
+            let entry = Applied { index, term, proposal: None, is_late: true, data };
+            replica.at(end).replay(entry, memory_left())
         }
         Payload::Membership(_) => true,
     });

@@ -19,6 +19,8 @@ pub struct GrantRecord {
     pub change: GrantChange,
     /// The client that got the grant. Empty for an end.
     pub client: ClientInfo,
+    /// Whether an earlier leader or process made the change, possibly long ago.
+    pub is_late: bool,
     key: [u8; KEY_SIZE_BYTES_MAX],
     key_size_bytes: usize,
 }
@@ -39,6 +41,8 @@ pub(crate) struct GrantLog {
     /// How many records at the start of `pending` have had their client looked up.
     identified_count: usize,
     number_last: u64,
+    /// The value of [`GrantRecord::is_late`] for the next records.
+    is_late: bool,
     /// How many records didn't fit into `pending` since the last call of [`Self::take`].
     dropped_count: u64,
 }
@@ -51,6 +55,7 @@ impl GrantLog {
             pending: VecDeque::with_capacity(GRANT_LOG_RECORD_COUNT_MAX),
             identified_count: 0,
             number_last: 0,
+            is_late: false,
             dropped_count: 0,
         }
     }
@@ -86,11 +91,16 @@ impl GrantLog {
             token,
             change,
             client: ClientInfo::default(),
+            is_late: self.is_late,
             key: [0; KEY_SIZE_BYTES_MAX],
             key_size_bytes: key.len(),
         };
         record.key[..key.len()].copy_from_slice(key);
         self.pending.push_back(record);
+    }
+
+    pub(crate) const fn set_late(&mut self, is_late: bool) {
+        self.is_late = is_late;
     }
 
     /// Skips a number, because the lock table was replaced and its changes are unknown.
