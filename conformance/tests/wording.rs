@@ -16,7 +16,7 @@ const SOURCES: [&str; 8] = [
 ];
 const EXTENSIONS: [&str; 8] = ["c", "cs", "go", "java", "ts", "py", "rb", "rs"];
 
-/// Returns the messages in the table.
+/// Returns the messages in the table. In each, `…` stands for words that differ.
 fn messages(behaviour: &str) -> Vec<&str> {
     let (_, table) = behaviour.split_once("| error | message |\n|---|---|\n").expect("the table");
     let rows = table.lines().take_while(|line| line.starts_with('|'));
@@ -50,10 +50,13 @@ fn messages_are_the_same_in_all_clients() {
     let behaviour = fs::read_to_string(root.join("clients/BEHAVIOUR.md")).expect("the page");
     let messages = messages(&behaviour);
     assert_eq!(messages.len(), 10);
+
+    let mut missing = Vec::new();
     for source in SOURCES {
         let text = text(&root.join(source));
-        for message in &messages {
-            assert!(text.contains(&squeezed(message)), "{source} has no message: {message}");
-        }
+        let parts = messages.iter().flat_map(|message| message.split('…'));
+        let absent = parts.filter(|part| !text.contains(&squeezed(part)));
+        missing.extend(absent.map(|part| format!("{source} has no message: {part}")));
     }
+    assert!(missing.is_empty(), "{}", missing.join("\n"));
 }

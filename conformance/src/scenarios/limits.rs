@@ -8,8 +8,8 @@ use crate::suite::scenario::{Broker, Group, Scenario, TestContext, options_of};
 use crate::suite::warm_up::show_older_server;
 use crate::vectors::Vectors;
 
-const TIMEOUT_TEXT: &str = "the lock was not granted within the wait; wait longer or try again; \
-                            ticketing-server locks shows who holds the key";
+const TIMEOUT_TEXT: &str =
+    "timed out waiting for the lock; ticketing-server locks shows who holds the key";
 const BUSY_TEXT: &str = "the server is at capacity; try again later or raise its limits";
 
 pub(super) fn scenarios(vectors: &Vectors) -> Vec<Scenario> {

@@ -13,6 +13,7 @@ mod inputs;
 mod lease;
 mod limits;
 mod line;
+mod messages;
 mod names;
 mod outage;
 mod reach;
@@ -54,6 +55,7 @@ pub(crate) fn all(vectors: &Vectors) -> Vec<Scenario> {
         silence::scenarios(),
         back_to_leader::scenarios(),
         reach::scenarios(),
+        messages::scenarios(),
         names::scenarios(),
         inputs::scenarios(vectors),
         lease::scenarios(),

@@ -14,8 +14,6 @@ use rustls::version::TLS13;
 use std::time::Duration;
 
 const EXPLAINED: &str = "key=61 wait_ms=1000 lease=30 explain=yes";
-const SPEAKS_FIRST: &str = "the server may expect TLS, or a proxy may wait for the client's first \
-                            byte; in this protocol the server speaks first";
 const SERVER_FULL: &str = "the server closed the connection without a result; it has reached its \
                            connection limit or is stopping: check its log";
 const STILL_CONNECTING: &str = "the wait ended while the connection was still being made";
@@ -40,7 +38,6 @@ pub(super) fn scenarios() -> Vec<Scenario> {
             leader_unreachable(context, &[1, 2, 0], false)
         }),
         Scenario::new(group, "reachable-leader-that-refuses", leader_refuses),
-        Scenario::new(group, "no-hello", no_hello),
         Scenario::new(group, "connection-limit", |context| server_full(context, false, false)),
         Scenario::new(group, "connection-limit-tls", |context| server_full(context, true, false)),
         Scenario::new(group, "connection-limit-tls-close-notify", |context| {
@@ -200,17 +197,9 @@ async fn leader_refuses(context: TestContext) -> Check {
         &mut server,
         call,
         1,
-        ("NoLeader", &["no server grants locks now", "ticketing-server status"]),
+        ("NoLeader", &["is not granting locks right now", "ticketing-server status"]),
     )
     .await
-}
-
-/// The other side accepts connections, and waits for the client's first byte.
-async fn no_hello(context: TestContext) -> Check {
-    let mut server = MockServer::listen(Identity::single()).await?;
-    let broker = context.open_on(&server, "").await?;
-    let _conns = [server.accept(0).await?, server.accept(0).await?];
-    broker.send("acquire", EXPLAINED).explains("NotConnected", &[SPEAKS_FIRST]).await.map(drop)
 }
 
 fn tls_option(context: &TestContext) -> String {

@@ -22,6 +22,7 @@ const NAMES: [&str; 2] = ["localhost", "127.0.0.1"];
 const HANDSHAKE_RECORD: u8 = 0x16;
 /// On a busy machine, a client may give up a few connections before it has sent anything.
 const UNUSED_CONNECTION_COUNT_MAX: usize = 4;
+const UNKNOWN_CA: &str = "is from a CA that this client doesn't trust";
 
 pub(super) fn scenarios(vectors: &Vectors) -> Vec<Scenario> {
     let mut all = Vec::new();
@@ -74,7 +75,7 @@ async fn replay(context: TestContext, case: TlsCase) -> Check {
     let host = case.host.as_deref().unwrap_or("127.0.0.1");
     let tls = format!("ca:{}", ca.path().display());
     let broker = open(&context, &server, host, case.server_name.as_deref(), &tls).await?;
-    judge(server, case.acceptor()?, &broker, case.is_accepted_by(&context.language)).await
+    judge(server, case.acceptor()?, &broker, case.is_accepted_by(&context.language), &[]).await
 }
 
 #[derive(Clone, Copy)]
@@ -124,7 +125,13 @@ async fn run(
     };
     let name = Some(case.name).filter(|name| !name.is_empty());
     let broker = open(&context, &server, case.host, name, &tls).await?;
-    judge(server, acceptor, &broker, case.accepted).await
+
+    let says: &[&str] = match case.trust {
+        Trust::OtherAuthority => &[UNKNOWN_CA, "check the file that ca= names"],
+        Trust::System => &[UNKNOWN_CA, "add ?ca=PATH to the URL"],
+        Trust::Authority | Trust::All => &[],
+    };
+    judge(server, acceptor, &broker, case.accepted, says).await
 }
 
 async fn open(
@@ -139,12 +146,14 @@ async fn open(
     context.open(&format!("addrs={host}:{} {options} tls={tls}", server.port(0))).await
 }
 
-/// Checks that the broker gets a lock, or that it refuses the server.
+/// Checks that the broker gets a lock, or that it refuses the server with a message that contains
+/// all of `says`.
 async fn judge(
     mut server: MockServer,
     acceptor: TlsAcceptor,
     broker: &Broker,
     is_accepted: bool,
+    says: &[&str],
 ) -> Check {
     if is_accepted {
         let mut server = server.with_tls(acceptor);
@@ -158,7 +167,7 @@ async fn judge(
     }
 
     let mut ready = broker.send("ready", "timeout_ms=300 explain=yes");
-    let message = ready.explains("NotConnected", &[]).await?;
+    let message = ready.explains("NotConnected", says).await?;
     if has_debug_text(&message) {
         return fail("a sentence without a library's debug text", message);
     }

@@ -36,6 +36,8 @@ pub(crate) enum Group {
     Silence,
     /// Slots in any order, and the causes of `NotConnected`.
     Reach,
+    /// What errors say after ordinary mistakes.
+    Messages,
     /// Lookups, and hosts with several addresses.
     Names,
     /// Values and files as people type and save them.
@@ -59,7 +61,7 @@ pub(crate) enum Group {
 
 impl Group {
     /// All groups, in the order of the report.
-    pub(crate) const ALL: [Self; 26] = [
+    pub(crate) const ALL: [Self; 27] = [
         Self::Handshake,
         Self::ClientName,
         Self::Request,
@@ -76,6 +78,7 @@ impl Group {
         Self::Outage,
         Self::Silence,
         Self::Reach,
+        Self::Messages,
         Self::Names,
         Self::Inputs,
         Self::Lease,
@@ -111,6 +114,7 @@ impl Group {
             Self::Outage => "outage",
             Self::Silence => "silence",
             Self::Reach => "reach",
+            Self::Messages => "messages",
             Self::Names => "names",
             Self::Inputs => "inputs",
             Self::Lease => "lease",

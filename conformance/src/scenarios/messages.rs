@@ -1,0 +1,165 @@
+//! Group `messages`: after an ordinary mistake, the error says what the client knows, and leaves
+//! out the causes that it can rule out.
+
+use super::handshake::refuse_token;
+use crate::failure::{Check, fail};
+use crate::mock::frame::Identity;
+use crate::mock::server::MockServer;
+use crate::suite::scenario::{Broker, Group, Scenario, TestContext};
+use std::time::Duration;
+
+const TOKEN: &str = "a token that no message shows";
+/// The clients whose `Unauthorized` is a fixed text.
+const FIXED_TEXTS: &[&str] = &["rust", "go", "c", "cpp"];
+/// The clients whose wait is not a bare number of seconds.
+const WAITS_WITH_UNITS: &[&str] = &["rust", "go", "java", "csharp", "c", "cpp"];
+
+/// What a message must contain, and what it must not.
+#[derive(Clone, Copy)]
+struct Words {
+    says: &'static [&'static str],
+    omits: &'static [&'static str],
+}
+
+pub(super) fn scenarios() -> Vec<Scenario> {
+    let group = Group::Messages;
+    let refusal = |name, identity: Identity, says, omits| {
+        let words = Words { says, omits };
+        Scenario::new(group, name, move |context| refused(context, identity.clone(), words))
+    };
+    let (single, cluster) = (Identity::single, || Identity::cluster(3));
+
+    vec![
+        refusal("no-token", single(), &["none was given", "URL"], &[]),
+        refusal(
+            "no-token-for-a-single-server",
+            single(),
+            &["needs a token, and none was given", "ticketing://TOKEN@HOST"],
+            &["refused", "cluster", "fingerprint"],
+        )
+        .except(FIXED_TEXTS),
+        refusal("no-token-for-a-cluster", cluster(), &["none was given", "fingerprint"], &[]),
+        refusal(
+            "wrong-token-for-a-single-server",
+            single().with_token(TOKEN.as_bytes()),
+            &["refused the token"],
+            &["none was given", "cluster", "fingerprint"],
+        )
+        .except(FIXED_TEXTS),
+        refusal(
+            "wrong-token-for-a-cluster",
+            cluster().with_token(TOKEN.as_bytes()),
+            &["refused the token", "fingerprint"],
+            &[],
+        ),
+        Scenario::new(group, "silent-port", silent_port),
+        Scenario::new(group, "node-of-a-cluster", move |context| {
+            let says = &["is a node of a cluster; use the cluster's URL, with all its nodes"];
+            other_mode(context, single(), cluster(), Words { says, omits: &["single", "TLS"] })
+        }),
+        Scenario::new(group, "single-server", move |context| {
+            let says = &["is a single server; use its address alone, without a fingerprint"];
+            other_mode(context, cluster(), single(), Words { says, omits: &["cluster", "TLS"] })
+        }),
+        Scenario::new(group, "lease-ran-out-without-a-budget", late_grant),
+        Scenario::new(group, "wait-in-milliseconds", wait_in_milliseconds).except(WAITS_WITH_UNITS),
+    ]
+}
+
+/// Checks the error of an acquire that waits for a second, and returns its message.
+async fn fails_with(broker: &Broker, error: &str, words: Words) -> Check<String> {
+    let mut call = broker.send("acquire", "key=61 wait_ms=1000 lease=30 explain=yes");
+    let message = call.explains(error, words.says).await?;
+    match words.omits.iter().chain(&[TOKEN]).find(|word| message.contains(**word)) {
+        Some(word) => fail(format!("a message without {word:?}"), message),
+        None => Ok(message),
+    }
+}
+
+/// The server refuses the proof of a client that is configured with `identity`.
+async fn refused(context: TestContext, identity: Identity, words: Words) -> Check {
+    let mut server = MockServer::listen(identity).await?;
+    let broker = context.open_on(&server, "").await?;
+
+    refuse_token(&mut server.accept(0).await?, &server).await?;
+    fails_with(&broker, "Unauthorized", words).await.map(drop)
+}
+
+/// The other side accepts connections, and waits for the client's first byte.
+async fn silent_port(context: TestContext) -> Check {
+    let mut server = MockServer::listen(Identity::single()).await?;
+    let broker = context.open_on(&server, "").await?;
+    let _conns = [server.accept(0).await?, server.accept(0).await?];
+
+    let says = &[
+        "accepted the connection but sent nothing; use ticketings://",
+        "check the port, and any proxy or service mesh",
+    ];
+    let words = Words { says, omits: &["longer", "TLS settings"] };
+    let message = fails_with(&broker, "NotConnected", words).await?;
+    if message.matches(&server.addresses()).count() != 1 {
+        return fail("a message that names the address once", message);
+    }
+    Ok(())
+}
+
+/// The client is configured with `expected`, but every hello has the mode of `found`.
+async fn other_mode(
+    context: TestContext,
+    expected: Identity,
+    found: Identity,
+    words: Words,
+) -> Check {
+    /// A call that ends in the middle of a handshake may name another cause.
+    const CALL_COUNT_MAX: usize = 3;
+    let mut server = MockServer::listen(expected).await?;
+    let broker = context.open_on(&server, "").await?;
+    server.identity = found;
+
+    let calls = async {
+        for _ in 1..CALL_COUNT_MAX {
+            if fails_with(&broker, "NotConnected", words).await.is_ok() {
+                return Ok(());
+            }
+        }
+        fails_with(&broker, "NotConnected", words).await.map(drop)
+    };
+    tokio::select! {
+        request = server.request() => fail("no request", format!("{request:?}")),
+        check = calls => check,
+    }
+}
+
+/// The grant arrives after its whole lease, as it does for a process that was paused.
+async fn late_grant(context: TestContext) -> Check {
+    const DELAY: Duration = Duration::from_millis(1_100);
+    let (mut server, broker) = context.single().await?;
+    let mut call = broker.send("acquire", "key=61 wait_ms=5000 lease=1 explain=yes");
+    let request = server.request_of('A').await?;
+
+    tokio::time::sleep(DELAY).await;
+    server.reply_success(&request, 5).await?;
+
+    let says = ["this process could use the lock, as after a pause; retry"];
+    let message = call.explains("InsufficientLease", &says).await?;
+    if message.contains("budget") {
+        return fail("a message without a budget", message);
+    }
+    Ok(())
+}
+
+/// From 1,000 up, a wait was probably meant as milliseconds.
+async fn wait_in_milliseconds(context: TestContext) -> Check {
+    const HINT: &str = "seconds, not milliseconds";
+    let (_server, broker) = context.single().await?;
+
+    for (seconds, has_hint) in [(999, false), (1_000, true)] {
+        let rest = format!("key=61 wait_ms={} lease=30 explain=yes", seconds * 1_000);
+        let message = broker.send("acquire", &rest).explains("InvalidInput", &[]).await?;
+        let names_long_wait = message.contains("wait_max") || message.contains("waitMax");
+        if message.contains(HINT) != has_hint || !names_long_wait {
+            return fail(format!("wait_max, and {HINT:?} only from 1,000 up"), message);
+        }
+    }
+    Ok(())
+}
