@@ -14,6 +14,11 @@ from ticketing._api.waiter import Waiter
 from ticketing._core.acquire import AcquireCall
 
 DELAY_SECONDS = 1.1
+#: What the error says, by the call's budget.
+MESSAGES = {
+    0: "^the lease ran out before this process could use the lock, as after a pause; retry the",
+    249: "^the lock was granted with too little lease left",
+}
 
 #: The delay uses up the whole lease, or what the budget leaves of it.
 pytestmark = pytest.mark.parametrize(("lease", "budget"), [(1, 0), (250, 249)])
@@ -30,7 +35,7 @@ def test_a_task_behind_a_long_step_of_the_loop(
 
     async def main() -> None:
         async with AsyncBroker.from_env() as broker:
-            with pytest.raises(InsufficientLeaseError):
+            with pytest.raises(InsufficientLeaseError, match=MESSAGES[budget]):
                 async with broker.acquire("k", wait=PATIENCE, lease=lease, budget=budget):
                     pytest.fail("the work has begun")
 
@@ -52,7 +57,7 @@ def test_a_thread_or_greenlet_that_wakes_late(
 
     with monkeypatch.context() as patch:
         patch.setattr(Waiter, "wait", wake_late)
-        with pytest.raises(InsufficientLeaseError):
+        with pytest.raises(InsufficientLeaseError, match=MESSAGES[budget]):
             with ticketing_broker.acquire("k", wait=PATIENCE, lease=lease, budget=budget):
                 pytest.fail("the work has begun")
     assert ticketing_broker.acquire("k", wait=PATIENCE, lease=30).release()

@@ -17,6 +17,11 @@ from support import FINGERPRINT, PATIENCE, World, hello, settings
 from ticketing._backends.dialer import Dialer
 from ticketing._core.connection import Phase
 
+SENT_NOTHING = (
+    "the server accepted the connection but sent nothing; use ticketings:// if the server has TLS, "
+    "or else check the port, and any proxy or service mesh that waits for the client's first byte"
+)
+
 
 def cluster() -> World:
     return World(settings([f"127.0.0.1:{port}" for port in (1, 2, 3)], fingerprint=FINGERPRINT))
@@ -92,7 +97,66 @@ def test_a_server_that_does_not_speak_first(seconds: float) -> None:
         connection.connected(connection.epoch, world.now)
     call = world.ready(seconds)
     world.pass_time(seconds)
-    assert "a proxy may wait for the client's first byte" in str(call.outcome)
+    assert str(call.outcome) == f"no server could be reached: 127.0.0.1:5225: {SENT_NOTHING}"
+
+
+def test_silence_replaces_an_older_failure_and_is_reported_once_for_all_nodes() -> None:
+    world = cluster()
+    world.cut(world.connections[0])
+    world.pass_time(0.125)
+    for connection in world.connections:
+        connection.connected(connection.epoch, world.now)
+    call = world.ready(1)
+    world.pass_time(1)
+    assert str(call.outcome).endswith(f"d: 127.0.0.1:1, 127.0.0.1:2, 127.0.0.1:3: {SENT_NOTHING}")
+
+
+@pytest.mark.parametrize(
+    ("is_cluster", "reason"),
+    [
+        (False, "node of a cluster; use the cluster's URL, with all its nodes and its fingerprint"),
+        (True, "single server; use its address alone, without a fingerprint"),
+    ],
+)
+def test_the_other_mode_is_named_even_while_the_next_attempt_awaits_its_hello(
+    is_cluster: bool, reason: str
+) -> None:
+    world = cluster() if is_cluster else World()
+    for connection in world.connections:
+        connection.connected(connection.epoch, world.now)
+        world.feed(connection, hello() if is_cluster else hello(1, 0))
+        world.pass_time(0.125)
+        connection.connected(connection.epoch, world.now)
+    call = world.ready(1)
+    world.pass_time(1)
+    address = world.connections[-1].address
+    assert str(call.outcome) == f"no server could be reached: {address}: the server is a {reason}"
+
+
+@pytest.mark.parametrize("blocking", [True, False])
+@pytest.mark.parametrize("variable", [None, "TICKETING_URL", "TICKETING_ADDRESSES"])
+def test_a_refused_connection_says_if_its_address_is_the_default(
+    blocking: bool, variable: str | None, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    async def ready() -> None:
+        async with ticketing.AsyncBroker.from_env(environment) as broker:
+            await broker.ready(1)
+
+    def blocking_ready() -> None:
+        with ticketing.Broker.from_env(environment) as broker:
+            broker.ready(1)
+
+    with socket.socket() as refusing:
+        refusing.bind(("127.0.0.1", 0))
+        port = refusing.getsockname()[1]
+        monkeypatch.setattr("ticketing._config.environment.PORT_DEFAULT", port)
+        scheme = "ticketing://" if variable == "TICKETING_URL" else ""
+        environment = {variable: f"{scheme}127.0.0.1:{port}"} if variable else {}
+        with pytest.raises(ticketing.NotConnectedError) as failure:
+            blocking_ready() if blocking else asyncio.run(ready())
+
+    default = "the default because no URL was given; set TICKETING_URL or start a server"
+    assert (default in str(failure.value)) == (variable is None)
 
 
 def test_a_full_server_is_named_even_while_the_next_attempt_awaits_its_hello() -> None:

@@ -69,11 +69,11 @@ def refuses(authority: Authority, reason: str, **settings: object) -> None:
 
 
 def test_a_wrong_ca_is_refused(own: Authority, other: Authority) -> None:
-    refuses(own, "certificate verify failed.*pass its CA file", ssl=other.ca)
+    refuses(own, "doesn't trust; check the file that ca= names.*verify failed", ssl=other.ca)
 
 
 def test_the_system_does_not_trust_a_private_ca(own: Authority) -> None:
-    refuses(own, "certificate verify failed.*pass its CA file", ssl=True)
+    refuses(own, r"doesn't trust; add \?ca=PATH to the URL.*verify failed", ssl=True)
 
 
 def test_an_expired_ca_asks_for_a_restart(own: Authority) -> None:

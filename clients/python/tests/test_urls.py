@@ -43,6 +43,7 @@ def settings_of(target: Target) -> dict[str, Any]:
     values = vars(target) | {
         "addresses": [str(address) for address in target.addresses],
         "token": target.token and target.token.decode(),
+        "is_default": None,
     }
     return {name: value for name, value in values.items() if value is not None}
 

@@ -29,6 +29,8 @@ TOKEN_SIZE_BYTES_MAX: Final = 4096
 FINGERPRINT_SIZE_BYTES: Final = 32
 # end
 
+#: A wait of at least this many seconds was probably meant as milliseconds.
+MISTAKEN_WAIT_SECONDS_MIN: Final = 1000
 #: Longest wait_max: 7 days.
 LONG_WAIT_SECONDS_MAX: Final = 7 * 86_400
 #: Longest hold: 30 days.

@@ -40,9 +40,14 @@ _VERSION: Final = 3
 _PROOF_DOMAIN: Final = b"TCK/CLIENT/AUTH3"
 
 VERSION_REMEDY: Final = "use a client and a server of the same protocol version"
-_MODE_REMEDY: Final = (
-    "use one address for a single server, or all of a cluster's addresses and its fingerprint"
-)
+#: What to tell a client that expected the other mode, by the mode in the hello.
+_OTHER_MODE: Final = {
+    0: "the server is a single server; use its address alone, without a fingerprint",
+    1: (
+        "the server is a node of a cluster; "
+        "use the cluster's URL, with all its nodes and its fingerprint"
+    ),
+}
 
 _ACQUIRE_HEAD: Final = struct.Struct(">BHQBB")
 _RELEASE_HEAD: Final = struct.Struct(">BHQQ")
@@ -259,10 +264,13 @@ class Identity(NamedTuple):
             )
 
         if mode != int(self.voters > 0):
-            raise ProtocolError(f"handshake: the server runs in the other mode; {_MODE_REMEDY}")
+            raise ProtocolError(
+                _OTHER_MODE.get(mode, f"handshake: unknown mode {mode}; {VERSION_REMEDY}")
+            )
         if slot not in (range(self.voters) or (NO_SLOT,)):
             raise ProtocolError(
-                f"handshake: the server's slot {slot} is outside the cluster; {_MODE_REMEDY}"
+                f"handshake: the server's slot {slot} is outside the cluster; "
+                "list the addresses of all its nodes"
             )
 
         message = _PROOF_DOMAIN + hello[8:11] + self.fingerprint + hello[11:]

@@ -35,7 +35,7 @@ from ._api.blocking import Broker, Ticket
 from ._api.ticket import BaseTicket
 from ._clocks import monotonic
 from ._config.settings import check_terms
-from ._errors import InsufficientLeaseError, InvalidInputError, TimeoutError
+from ._errors import InvalidInputError, TimeoutError, insufficient_lease
 from ._frameworks import CeleryTask, celery_task, give_own_name
 from ._limits import HOLD_SECONDS_MAX, LEASE_SECONDS_MAX
 
@@ -374,7 +374,7 @@ async def _take_async(broker: AsyncBroker, request: LockRequest) -> AsyncTicket 
 @contextlib.contextmanager
 def _running(ticket: Ticket | AsyncTicket) -> Iterator[None]:
     if ticket.remaining <= 0:  # The lease ran out while the marker was being acquired.
-        raise InsufficientLeaseError
+        raise insufficient_lease(budget=0)
 
     held = Held(ticket)
     before = _CURRENT.set(ticket)

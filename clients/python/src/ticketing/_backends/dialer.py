@@ -8,7 +8,8 @@ from collections.abc import Callable
 from math import inf
 from typing import Any, Protocol
 
-from .._core.connection import Connection, connect_failure, connect_timeout
+from .._core.connection import Connection
+from .._core.reasons import connect_failure, connect_timeout
 from .._core.timers import Timers
 from .sockets import open_socket
 
@@ -60,7 +61,7 @@ class Dialer:
                 )
                 break
             except OSError as error:
-                self._failure = connect_failure(error)
+                self._failure = connect_failure(error, self._connection.settings)
 
         self._next_at = now + self._timers.timing.connect_stagger if self._untried else inf
         self._wait(now)
@@ -101,7 +102,7 @@ class Dialer:
             self._connected(tcp)
         else:
             tcp.close()
-            self._failure = connect_failure(error)
+            self._failure = connect_failure(error, self._connection.settings)
             self.advance(now)
 
     def _wait(self, now: float) -> None:

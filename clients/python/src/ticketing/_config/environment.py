@@ -56,7 +56,9 @@ def read_environment(environment: Mapping[str, str]) -> Target:
 
     if given.server_name and given.tls == "off":
         raise InvalidInputError(f"{_SERVER_NAME} needs TLS; unset it, or set {_TLS} or {_CA}")
-    return replace(given, addresses=given.addresses or (Address("127.0.0.1", PORT_DEFAULT),))
+    if given.addresses:
+        return given
+    return replace(given, addresses=(Address("127.0.0.1", PORT_DEFAULT),), is_default=True)
 
 
 def _read(environment: Mapping[str, str], name: str, parse: Callable[[str], T]) -> T | None:

@@ -9,6 +9,7 @@ import os
 import ssl as _ssl
 from collections.abc import Sequence
 from dataclasses import dataclass, field
+from numbers import Number
 from typing import NamedTuple
 
 from .. import _limits as limits
@@ -49,6 +50,16 @@ class Address(NamedTuple):
         return f"[{self.host}]:{self.port}" if ":" in self.host else f"{self.host}:{self.port}"
 
 
+class DefaultAddress(str):
+    """Marks the address that from_env() uses if the environment has none.
+
+    The mark is a string type instead of an argument, so that it passes through the constructor of a
+    user's subclass.
+    """
+
+    __slots__ = ()
+
+
 @dataclass(frozen=True)
 class Settings:
     """The checked settings of a broker."""
@@ -61,6 +72,10 @@ class Settings:
     pending_limit: int
     listener: Listener | None
     client_name: ClientName
+    #: Whether neither the program nor the environment gave an address.
+    has_default_address: bool
+    #: Whether the program chose the CAs to trust, with a file or a TLS context.
+    has_own_cas: bool
 
     @property
     def voters(self) -> int:
@@ -121,6 +136,8 @@ class Settings:
             pending_limit,
             listener,
             client_name,
+            has_default_address=isinstance(listed[0], DefaultAddress),
+            has_own_cas=not isinstance(ssl, bool),
         )
 
 
@@ -301,13 +318,23 @@ def check_terms(
     try:
         return _check_terms(wait, lease, budget, hold_max, wait_max)
     except TypeError as error:
-        raise InvalidInputError(
-            f"wait_max, wait, lease, budget and hold_max must be numbers: {error}"
-        ) from None
+        optional = {"wait": wait, "wait_max": wait_max, "hold_max": hold_max}
+        times: dict[str, object] = {"lease": lease, "budget": budget}
+        times |= {name: value for name, value in optional.items() if value is not None}
+        for name, value in times.items():
+            if not isinstance(value, Number):
+                kind = "None" if value is None else type(value).__name__
+                raise InvalidInputError(f"{name} must be a number of seconds, not {kind}") from None
+        raise InvalidInputError(f"an acquire's times must be numbers of seconds: {error}") from None
 
 
 def _check_wait(wait: float | None, wait_max: float | None) -> int:
     """Validate wait and wait_max, and return the one that applies, rounded up to seconds."""
+    if wait is not None and wait >= limits.MISTAKEN_WAIT_SECONDS_MIN:
+        raise InvalidInputError(
+            f"wait {wait}: must be 0 to {limits.WAIT_SECONDS_MAX} seconds, not milliseconds; "
+            "for a longer wait, use wait_max"
+        )
     if wait is not None and not 0 <= wait <= limits.WAIT_SECONDS_MAX:
         raise InvalidInputError(
             f"wait {wait} s: it must be 0 to {limits.WAIT_SECONDS_MAX} s; "

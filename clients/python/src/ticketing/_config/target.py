@@ -7,7 +7,7 @@ from dataclasses import dataclass, field, replace
 from typing import Literal, TypeAlias
 
 from .._errors import InvalidInputError
-from .settings import Address, check_token, is_loopback
+from .settings import Address, DefaultAddress, check_token, is_loopback
 from .token_file import read_token_file
 
 Tls: TypeAlias = Literal["off", "system", "ca", "insecure"]
@@ -27,6 +27,8 @@ class Target:
     server_name: str | None = None
     #: The TLS context passed to from_url(), which is used instead of the system's CAs.
     context: ssl.SSLContext | None = field(default=None, compare=False)
+    #: Whether the address is the default, because the environment has none.
+    is_default: bool = False
 
     def beside(self, token: bytes | str | None, context: ssl.SSLContext | None) -> Target:
         """Return a copy with from_url()'s token and ssl arguments, or raise if they conflict."""
@@ -70,6 +72,11 @@ class Target:
                 "a remote host needs the server's client token; put TOKEN@ before "
                 "the hosts in the URL, add token_file=PATH, or set TICKETING_TOKEN for from_env"
             )
+
+    def listed(self) -> list[str]:
+        """Return the broker's `addresses` argument."""
+        kind = DefaultAddress if self.is_default else str
+        return [kind(address) for address in self.addresses]
 
     def read_token(self) -> bytes | None:
         """Return the broker's `token` argument, reading the token file if there is one."""

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import ClassVar, TypeAlias
 
+from .._errors import LeaseEndedError, lease_ran_out
 from .._limits import SUSPENSION_SECONDS_MIN
 from .timers import Clocks, TimerOwner
 
@@ -14,7 +15,7 @@ Moment: TypeAlias = tuple[float, float]
 class Grant:
     """A granted lock. The times are on the monotonic clock."""
 
-    __slots__ = ("_clocks", "_end", "_lead", "_valid_before", "received_at", "token")
+    __slots__ = ("_clocks", "_end", "_lead", "_seconds", "_valid_before", "received_at", "token")
 
     #: Whether a program must release the lock, and is warned if it drops the ticket instead.
     needs_release: ClassVar[bool] = True
@@ -23,6 +24,7 @@ class Grant:
         """Create a grant whose lease counts from `since`, the earliest it can have begun."""
         self.token = token
         self.received_at = now
+        self._seconds = lease
         self._end = since[0] + lease
         self._valid_before = self._end
         self._lead = since[1]
@@ -37,6 +39,10 @@ class Grant:
         if suspended > SUSPENSION_SECONDS_MIN:
             self._valid_before = min(self._end - suspended, self._valid_before)
         return self._valid_before
+
+    def overrun(self) -> LeaseEndedError:
+        """Return the error for work that went on after valid_before()."""
+        return lease_ran_out(self._seconds)
 
     def watch(self, watcher: TimerOwner) -> None:
         """Wake the watcher if the server ends the lock early. Only a long hold learns of that."""

@@ -7,9 +7,10 @@ from operator import attrgetter
 from typing import Final, Protocol
 
 from .. import _wire as wire
-from .._config.settings import Settings
+from .._config.settings import Address, Settings
 from .._errors import NoLeaderError, NotConnectedError, TicketingError, unauthorized
 from .._limits import CONNECTIONS_SINGLE
+from . import reasons
 from .connection import Connection, Phase
 from .events import Events
 from .outbox import Outbox
@@ -40,7 +41,7 @@ class Router:
         "_last_failure",
         "_leader",
         "_refused",
-        "_token",
+        "_settings",
         "_turn",
         "_waiting",
         "connections",
@@ -65,7 +66,7 @@ class Router:
             for slot, address in enumerate(addresses)
         )
 
-        self._token = settings.token
+        self._settings = settings
         self._events = events
         self._waiting: dict[WaitingCall, None] = {}
         #: The latest time at which an acquire was first sent, in µs.
@@ -80,7 +81,8 @@ class Router:
         #: The cached result of choose(), or None if it must be recomputed.
         self._current: Connection | None = None
 
-        self._last_failure = ""
+        #: The most recent failure by its address. Empty until there is one.
+        self._last_failure: dict[Address, str] = {}
         #: Whether the last completed handshake was refused.
         self._refused = False
 
@@ -215,9 +217,10 @@ class Router:
             self._turn = (self._turn + 1) % len(self.connections)
         self._current = None
 
-    def token_refused(self) -> None:
-        """Record a handshake that the server has refused."""
+    def token_refused(self) -> str:
+        """Record a handshake that the server has refused, and return the reason to report."""
         self._refused = True
+        return str(self._unauthorized("the server"))
 
     def connection_usable(self, connection: Connection, now: float) -> None:
         """Record a completed handshake, and continue the calls that wait for it."""
@@ -231,7 +234,7 @@ class Router:
     def connection_ended(self, connection: Connection) -> None:
         """Record a lost session or a failed attempt to connect."""
         self._events.disconnected(connection.address, connection.failure)
-        self._last_failure = f"{connection.address}: {connection.failure}"
+        self._last_failure = {connection.address: connection.failure}
         self._pass_over(connection)
 
     def close_silent(self, since: float, now: float) -> None:
@@ -246,14 +249,16 @@ class Router:
     def unreachable(self) -> TicketingError:
         """Return the error of a call that found no usable connection."""
         if self._refused:
-            return unauthorized(self._token)
-        delays = (
-            f"{connection.address}: {connection.delay}"
-            for connection in self.connections
-            if connection.delay
-        )
-        reasons = dict.fromkeys(filter(None, (self._last_failure, *delays)))
-        return NotConnectedError(f"no server could be reached: {'; '.join(reasons)}")
+            return self._unauthorized(str(self.connections[0].address))
+
+        delays = {each.address: each.delay for each in self.connections if each.delay}
+        addresses: dict[str, list[str]] = {}  # By reason, so that a shared reason appears once.
+        for address in self._last_failure | delays:
+            reason = reasons.combined(self._last_failure.get(address, ""), delays.get(address, ""))
+            addresses.setdefault(reason, []).append(str(address))
+
+        parts = (f"{', '.join(named)}: {reason}" for reason, named in addresses.items())
+        return NotConnectedError(f"no server could be reached: {'; '.join(parts)}")
 
     def leaderless(self, slot: int) -> TicketingError:
         """Return the error for a call that reached no leader.
@@ -272,13 +277,15 @@ class Router:
         if (known := self._with_slot(slot)) is not None:
             missing = [known]
         addresses = " or ".join(str(connection.address) for connection in missing)
-        reasons = dict.fromkeys(
-            text for connection in missing for text in (connection.failure, connection.delay)
-        )
-        reason = "; ".join(filter(None, reasons))
+        causes = dict.fromkeys(reasons.combined(each.failure, each.delay) for each in missing)
+        reason = "; ".join(filter(None, causes))
         return NotConnectedError(
             f"the leader (slot {slot}) at {addresses} cannot be reached: {reason}"
         )
+
+    def _unauthorized(self, server: str) -> TicketingError:
+        settings = self._settings
+        return unauthorized(settings.token, is_cluster=settings.voters > 0, server=server)
 
     def _with_slot(self, slot: int) -> Connection | None:
         return next(

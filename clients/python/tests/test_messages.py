@@ -1,0 +1,143 @@
+"""An error says what the client knows, and leaves out the causes that it can rule out."""
+
+from __future__ import annotations
+
+import asyncio
+import pickle
+import sys
+import time
+from datetime import timedelta
+from decimal import Decimal
+from typing import Any
+
+import pytest
+
+import ticketing
+from lock_server import serve_locks
+from support import FINGERPRINT, World, hello, settings
+from ticketing._config.settings import check_terms
+from ticketing._core.lease import Grant
+
+TOKEN = "a token that no message shows"
+OVERRUN = "ended before the work did, so another client may have held the key"
+
+
+def text(error: object) -> str:
+    """Return an error's message, as another process would see it."""
+    return str(pickle.loads(pickle.dumps(error)))
+
+
+def answer(world: World, op: str, value: int = 0) -> None:
+    connection, request = world.one()
+    world.reply(connection, op, request.request_id, value)
+
+
+@pytest.mark.parametrize(
+    ("token", "is_cluster", "beginning"),
+    [
+        (None, False, "the server needs a token, and none was given; put it in the URL"),
+        (None, True, "the cluster needs a token, and none was given, or it has a different finger"),
+        (TOKEN, False, "127.0.0.1:5225 refused the token; check that it is this server's client"),
+        (TOKEN, True, "the cluster refused the token, or has a different fingerprint; check both"),
+    ],
+)
+def test_a_refused_handshake(token: str | None, is_cluster: bool, beginning: str) -> None:
+    cluster = {"addresses": ["127.0.0.1"] * 3, "fingerprint": FINGERPRINT} if is_cluster else {}
+    world = World(settings(token=token, **cluster))
+    connection = world.connections[0]
+    connection.connected(connection.epoch, world.now)
+    world.feed(connection, (hello(1, 0) if is_cluster else hello()) + b"\x00")
+
+    call = world.ready(1)
+    world.pass_time(1)
+    assert text(call.outcome).startswith(beginning)
+    assert connection.failure == text(call.outcome).replace("127.0.0.1:5225", "the server")
+    assert TOKEN not in connection.failure
+
+
+@pytest.mark.parametrize("hold_max", [None, 60])
+@pytest.mark.parametrize(
+    ("budget", "end"), [(0, "as after a pause; retry the call"), (1, "ask for a longer lease")]
+)
+def test_a_grant_that_comes_too_late(hold_max: int | None, budget: int, end: str) -> None:
+    world = World().up()
+    call = world.acquire("k", lease=2, budget=budget, hold_max=hold_max)
+    connection, request = world.one()
+    world.now += 3
+    world.reply(connection, "A", request.request_id, 41)
+    if hold_max:
+        answer(world, "N")
+
+    assert isinstance(call.outcome, ticketing.InsufficientLeaseError)
+    assert text(call.outcome).endswith(end)
+
+
+def test_work_that_outlasts_a_plain_lease() -> None:
+    with serve_locks() as server, ticketing.Broker(server.address) as broker:
+        with pytest.raises(ticketing.LeaseEndedError) as overrun:
+            with broker.acquire("k", wait=5, lease=2) as ticket:
+                time.sleep(ticket.remaining + 0.01)
+    assert text(overrun.value) == f"the lease of 2 s {OVERRUN}; ask for a longer lease"
+
+
+def hold_of_40_seconds(world: World) -> Grant:
+    call = world.acquire("k", lease=30, hold_max=40)
+    answer(world, "A", 41)
+    answer(world, "G")
+    world.pass_time(10)
+    assert call.grant is not None
+    return call.grant
+
+
+def test_work_that_outlasts_hold_max() -> None:
+    world = World().up()
+    hold = hold_of_40_seconds(world)
+    answer(world, "G")
+    world.pass_time(60)
+    assert text(hold.overrun()) == f"the long hold of 40 s {OVERRUN}; raise hold_max"
+
+
+@pytest.mark.parametrize("is_answered", [True, False])
+def test_a_lost_hold_is_not_blamed_on_hold_max_although_that_has_passed(is_answered: bool) -> None:
+    world = World().up()
+    hold = hold_of_40_seconds(world)
+    if is_answered:
+        answer(world, "N")
+    world.pass_time(60)
+    assert text(hold.overrun()).startswith(f"the long hold {OVERRUN}; a renewal failed or came")
+
+
+@pytest.mark.parametrize(
+    ("wait", "message"),
+    [
+        (999, "wait 999 s: it must be 0 to 255 s; use wait_max to wait longer"),
+        (
+            1000,
+            "wait 1000: must be 0 to 255 seconds, not milliseconds; for a longer wait, use wait_max",
+        ),
+    ],
+)
+def test_a_wait_that_looks_like_milliseconds(wait: int, message: str) -> None:
+    with pytest.raises(ticketing.InvalidInputError, match=f"^{message}"):
+        check_terms(wait, 30, 0)
+    assert check_terms(None, 30, 0, None, wait).wait == wait
+
+
+@pytest.mark.parametrize("name", ["wait", "lease", "budget", "hold_max", "wait_max"])
+@pytest.mark.parametrize("value", ["30", timedelta(seconds=30), [30]])
+def test_a_time_that_is_not_a_number(name: str, value: object) -> None:
+    times: dict[str, Any] = {"wait": Decimal(5), "lease": 30, "budget": 0, name: value}
+    with pytest.raises(ticketing.InvalidInputError) as refusal:
+        check_terms(**times)
+    assert text(refusal.value) == f"{name} must be a number of seconds, not {type(value).__name__}"
+
+
+def test_a_plain_with_on_an_asyncio_broker() -> None:
+    async def main(address: str) -> None:
+        async with ticketing.AsyncBroker(address) as broker:
+            with broker.acquire("k", wait=5, lease=30):  # type: ignore[attr-defined]
+                pytest.fail("the work has begun")
+
+    kind = TypeError if sys.version_info >= (3, 11) else AttributeError
+    with serve_locks() as server, pytest.raises(kind, match="use `async with`"):
+        asyncio.run(main(server.address))
