@@ -72,7 +72,7 @@ class ReachTest < Minitest::Test
       world.connections.each { |connection| connection.connected(connection.epoch, world.now) }
       call = world.ready(seconds)
       world.pass(seconds)
-      assert_includes call.outcome.message, "a proxy may wait for the client's first byte"
+      assert_includes call.outcome.message, "accepted the connection but sent nothing; use ticketings://"
     end
   end
 

@@ -46,7 +46,7 @@ class TlsTest < Minitest::Test
     Timeout.timeout(Server::TIMEOUT) do
       loop do
         message = assert_raises(NotConnectedError) { broker.ready(1) }.message
-        break message if message.include?("TLS: ")
+        break message if message.include?("certificate")
       end
     end
   end
@@ -72,7 +72,7 @@ class TlsTest < Minitest::Test
   end
 
   def test_a_wrong_ca_is_refused
-    refuses(/certificate verify failed.*pass its CA file/, tls: OTHER.ca)
+    refuses(/doesn't trust; check the file that ca= names.*certificate verify failed/, tls: OTHER.ca)
   end
 
   def test_an_expired_ca_asks_for_a_restart
@@ -85,7 +85,7 @@ class TlsTest < Minitest::Test
   end
 
   def test_a_private_ca_is_not_a_system_root
-    refuses(/certificate verify failed.*pass its CA file/, tls: true)
+    refuses(/doesn't trust; add \?ca=PATH to the URL.*certificate verify failed/, tls: true)
   end
 
   def test_a_wrong_host_name_is_refused

@@ -30,6 +30,11 @@ class ActiveSupportTest < Minitest::Test
     assert_equal described, written
   end
 
+  def test_a_duration_is_not_taken_for_milliseconds
+    output = while_holding('broker.acquire("other", wait: 1.hour, lease: 30) rescue puts($!.message)')
+    assert_equal "wait 3600 s: it must be 0 to 255 s; use wait_max to wait longer\n", output
+  end
+
   def test_deep_dup_leaves_the_lock_held
     assert_equal "held\n", while_holding(<<~RUBY)
       20.times { { broker: broker, ticket: ticket }.deep_dup }

@@ -104,7 +104,7 @@ module Ticketing
 
     def failed(socket, error)
       Transport.finish(socket, :close) if socket
-      @failure = "#{error.message}; check the address, and that the server is running"
+      @failure = Reasons.connect_failure(error, @connection.settings)
     end
 
     def wait(now)

@@ -14,7 +14,7 @@ module Ticketing
     }.freeze
     # The settings whose values keep their surrounding white space and quotes.
     VERBATIM = %i[token token_file ca].freeze
-    DEFAULTS = { addresses: [Address.new("127.0.0.1", Limits::PORT_DEFAULT)], tls: "off" }.freeze
+    DEFAULTS = { addresses: Target::DEFAULT_ADDRESSES, tls: "off" }.freeze
     private_constant :VERBATIM, :DEFAULTS
 
     class << self

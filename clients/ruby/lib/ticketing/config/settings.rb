@@ -23,17 +23,19 @@ module Ticketing
     end
   end
 
-  # The validated durations of an acquire, in seconds. All but budget are whole numbers. long_wait is true if
-  # wait came from a positive wait_max. Such a wait may need several successive requests.
+  # Marks the address that from_env uses if the environment has none. The mark is a String class instead of an
+  # argument, so that it passes through the constructor of a program's subclass.
   # @api private
-  Terms = Struct.new(:wait, :lease, :budget, :hold_max, :long_wait)
+  class DefaultAddress < String; end
 
-  # A broker's validated settings. The class methods validate the arguments of calls.
+  # A broker's validated settings. The class methods validate the arguments of calls, including times.
   # @api private
   class Settings
     # Control characters and bidi controls that String#inspect can leave as they are.
     HIDDEN = /[\u007f-\u009f\u061c\u200e\u200f\u202a-\u202e\u2066-\u2069]/
     private_constant :HIDDEN
+
+    extend TimeChecks
 
     attr_reader :addresses, :domain, :token, :tls, :server_name, :pending_limit, :listener
 
@@ -42,10 +44,12 @@ module Ticketing
       @token = Settings.check_token(token)
       refuse_urls(Array(addresses))
       @addresses = Array(addresses).map { |text| address(text) }
+      @has_default_address = Array(addresses).first.is_a?(DefaultAddress)
       check_count(fingerprint)
       @domain = Domain.new(fingerprint && check_fingerprint(fingerprint))
 
       @tls = tls_context(tls)
+      @has_own_cas = tls != true
       @server_name = check_server_name(server_name)
       @pending_limit = check_pending_limit(pending_limit)
       @listener = listener
@@ -63,6 +67,17 @@ module Ticketing
       domain.fingerprint ? addresses.size : 0
     end
 
+    # The server or cluster to expect in the handshake.
+    def identity
+      domain.fingerprint ? Wire::Identity.member(domain.fingerprint, voters) : Wire::Identity.single
+    end
+
+    # Whether neither the program nor the environment gave an address.
+    def default_address? = @has_default_address
+
+    # Whether the program chose the CAs to trust, with a file or a context. Only meaningful with TLS.
+    def own_cas? = @has_own_cas
+
     # Whether the host is an IP address.
     def numeric?(host)
       !Address.new(host).ip.nil?
@@ -74,30 +89,6 @@ module Ticketing
     end
 
     class << self
-      # @return [Terms] the validated durations, with the wait rounded up to whole seconds
-      def check_terms(wait, lease, budget, hold_max = nil, wait_max = nil)
-        wait = 0 if wait.nil? && wait_max
-        unless real?(wait) && real?(lease) && real?(budget)
-          raise InvalidInputError,
-                "wait, lease and budget must be numbers of seconds; wait_max can replace wait"
-        end
-
-        check_wait(wait)
-        wait = check_wait_max(wait_max) unless wait_max.nil?
-        check_lease(lease)
-        check_budget(budget, lease)
-
-        Terms.new(wait.ceil, lease.to_i, budget.to_f, hold_max.nil? ? nil : check_hold_max(hold_max, lease),
-                  wait_max&.positive?)
-      end
-
-      # @return [Float] the timeout of Broker#ready in seconds, which may be infinite
-      def check_timeout(seconds)
-        return seconds.to_f if real?(seconds) && !seconds.to_f.nan?
-
-        raise InvalidInputError, "timeout #{seconds.inspect}: expected a number of seconds"
-      end
-
       # @return [String] the client token's bytes without a trailing newline, or an empty String for nil
       def check_token(token)
         return "".b.freeze if token.nil?
@@ -163,49 +154,6 @@ module Ticketing
         return text unless text.encoding == Encoding::UTF_8
 
         text.gsub(HIDDEN) { |character| format("\\u%04X", character.ord) }
-      end
-
-      def real?(value)
-        value.is_a?(Numeric) && value.real?
-      end
-
-      def check_wait(wait)
-        return if wait >= 0 && wait <= Limits::WAIT_SECONDS_MAX
-
-        raise InvalidInputError, "wait #{wait} s: it must be 0 to #{Limits::WAIT_SECONDS_MAX} s; " \
-                                 "use wait_max to wait longer"
-      end
-
-      def check_wait_max(seconds)
-        return seconds if real?(seconds) && seconds >= 0 && seconds <= Limits::LONG_WAIT_SECONDS_MAX
-
-        raise InvalidInputError,
-              "wait_max #{seconds.inspect}: it must be 0 to #{Limits::LONG_WAIT_SECONDS_MAX} s (7 days)"
-      end
-
-      def check_budget(budget, lease)
-        return if budget >= 0 && budget < lease # False for NaN.
-
-        raise InvalidInputError,
-              "work budget #{budget} s: it must be at least 0 and less than the lease of #{lease} s"
-      end
-
-      def check_hold_max(seconds, lease)
-        fits = real?(seconds) && (lease..Limits::HOLD_SECONDS_MAX).cover?(seconds)
-        return seconds.to_i if fits && (seconds % 1).zero?
-
-        raise InvalidInputError, "hold_max #{seconds.inspect}: it must be a whole number of seconds, from " \
-                                 "the lease of #{lease} s to #{Limits::HOLD_SECONDS_MAX} s (30 days)"
-      end
-
-      def check_lease(lease)
-        # Comparisons with NaN are false, so NaN is refused.
-        return if lease >= Limits::LEASE_SECONDS_MIN && lease <= Limits::LEASE_SECONDS_MAX &&
-                  (lease % 1).zero?
-
-        remedy = "; for longer work, ask for a long hold with hold_max" if lease > Limits::LEASE_SECONDS_MAX
-        raise InvalidInputError, "lease #{lease} s: it must be #{Limits::LEASE_SECONDS_MIN} to " \
-                                 "#{Limits::LEASE_SECONDS_MAX} whole seconds#{remedy}"
       end
     end
 

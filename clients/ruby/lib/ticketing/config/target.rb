@@ -7,6 +7,9 @@ module Ticketing
   # BEHAVIOUR.md, "URL and environment".
   # @api private
   class Target
+    # Used if the environment has no address. An equal address that it does have is a different object.
+    DEFAULT_ADDRESSES = [Address.new("127.0.0.1", Limits::PORT_DEFAULT)].freeze
+
     # @return [Hash] the settings that are present. The possible keys are :addresses, :tls ("off", "system",
     #   "ca" or "insecure"), :fingerprint, :token, :token_file, :ca, :server_name and :context (the program's
     #   own SSLContext)
@@ -18,7 +21,11 @@ module Ticketing
 
     def [](name) = values[name]
 
-    def addresses = self[:addresses].map(&:to_s)
+    # @return [Array<String>] the addresses for Broker.new
+    def addresses
+      texts = self[:addresses].map(&:to_s)
+      self[:addresses].equal?(DEFAULT_ADDRESSES) ? [DefaultAddress.new(texts.first)] : texts
+    end
 
     # Returns a copy that includes the `token:` and `tls:` arguments of from_url. Raises on a conflict.
     def beside(token, context)

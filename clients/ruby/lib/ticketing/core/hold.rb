@@ -28,6 +28,9 @@ module Ticketing
       @ended_at || ends_at
     end
 
+    # Whether the hold ended before hold_max. Only meaningful once #valid_before has passed.
+    def lost? = valid_before < @bound.valid_before
+
     # Sends the first renewal, which shows whether the server allows long holds. The outcome is passed to
     # `call.renewed`.
     def confirm(call, now)

@@ -1,0 +1,166 @@
+# frozen_string_literal: true
+
+require "minitest/mock"
+require "scripted"
+require "world"
+
+# An error says what the client knows, and leaves out the causes that it can rule out.
+class MessagesTest < Minitest::Test
+  include Ticketing
+
+  TOKEN = "a token that no message shows"
+  OVERRUN = "ended before the work did, so another client may have held the key"
+  SENT_NOTHING = "the server accepted the connection but sent nothing; use ticketings:// if the server has " \
+                 "TLS, or else check the port, and any proxy or service mesh that waits for the client's " \
+                 "first byte"
+
+  # Returns an error's message, as another process would see it.
+  def text(error) = Marshal.load(Marshal.dump(error)).message
+
+  def single(**changes) = World.new(World.settings(**changes))
+
+  def cluster(**changes)
+    World.new(World.settings((1..3).map { "127.0.0.1:#{_1}" }, fingerprint: World::FINGERPRINT, **changes))
+  end
+
+  def connect(world) = world.connections.each { |each| each.connected(each.epoch, world.now) }
+
+  def greet(world, bytes) = connect(world).each { |connection| world.feed(connection, bytes) }
+
+  def failure(world) = text(world.ready(1).tap { world.pass(1) }.outcome)
+
+  def answer(world, op, value = 0)
+    connection, request = world.one
+    world.reply(connection, op, request.request_id, value)
+  end
+
+  def refusal(world, hello)
+    greet(world, "#{hello}\0")
+    failure(world).tap do |message|
+      assert_equal message.sub("127.0.0.1:5225", "the server"), world.connections.first.failure
+    end
+  end
+
+  def test_a_single_server_refuses_the_handshake
+    assert_equal "the server needs a token, and none was given; put it in the URL, as in " \
+                 "ticketing://TOKEN@HOST", refusal(single, Server.hello)
+    assert_equal "127.0.0.1:5225 refused the token; check that it is this server's client token",
+                 refusal(single(token: TOKEN), Server.hello)
+  end
+
+  def test_a_cluster_refuses_the_handshake
+    assert_equal "the cluster needs a token, and none was given, or it has a different fingerprint; " \
+                 "use the cluster's complete URL", refusal(cluster, Server.hello(1, 0))
+    assert_equal "the cluster refused the token, or has a different fingerprint; check both",
+                 refusal(cluster(token: TOKEN), Server.hello(1, 0))
+  end
+
+  def test_silence_replaces_an_older_failure_and_is_reported_once_for_all_nodes
+    world = cluster
+    world.cut(world.connections.first)
+    connect(world.tap { world.pass(0.125) })
+    assert_equal "no server could be reached: 127.0.0.1:1, 127.0.0.1:2, 127.0.0.1:3: #{SENT_NOTHING}",
+                 failure(world)
+  end
+
+  def other_mode(world, hello)
+    greet(world, hello)
+    world.pass(0.125)
+    connect(world)
+    failure(world).sub(/\Ano server could be reached: 127.0.0.1:\d+: /, "")
+  end
+
+  def test_the_other_mode_is_named_even_while_the_next_attempt_awaits_its_hello
+    assert_equal "the server is a node of a cluster; use the cluster's URL, with all its nodes and its " \
+                 "fingerprint", other_mode(single, Server.hello(1, 0))
+    assert_equal "the server is a single server; use its address alone, without a fingerprint",
+                 other_mode(cluster, Server.hello)
+  end
+
+  # Returns the error of a broker whose connections are refused. It opens no socket.
+  def refused(environment)
+    Socket.stub(:new, ->(*) { raise Errno::ECONNREFUSED }) do
+      Ticketing.from_env(environment) { |broker| assert_raises(NotConnectedError) { broker.ready(0.2) } }
+    end.message
+  end
+
+  def test_a_refused_connection_says_if_its_address_is_the_default
+    assert_equal "no server could be reached: 127.0.0.1:5225: nothing is listening on this address, which " \
+                 "is the default because no URL was given; set TICKETING_URL or start a server", refused({})
+    assert_includes refused({ "TICKETING_URL" => "ticketing://127.0.0.1:5225" }), "Connection refused"
+    assert_includes refused({ "TICKETING_ADDRESSES" => "127.0.0.1:5225" }), "Connection refused"
+  end
+
+  def late_grant(budget, hold_max)
+    world = World.single
+    call = world.acquire("k", lease: 2, budget: budget, hold_max: hold_max)
+    connection, request = world.one
+    world.now += 3
+    world.reply(connection, "A", request.request_id, 41)
+    answer(world, "N") if hold_max
+
+    assert_instance_of InsufficientLeaseError, call.outcome
+    text(call.outcome)
+  end
+
+  def test_a_grant_that_comes_too_late
+    [nil, 60].each do |hold_max|
+      assert_equal "the lease ran out before this process could use the lock, as after a pause; " \
+                   "retry the call", late_grant(0, hold_max)
+      assert_match(/\Athe lock was granted with too little lease left/, late_grant(1, hold_max))
+    end
+  end
+
+  # Returns the error after a block that outlasts its lock. The block of this method plays the server.
+  def overrun(**terms)
+    script = Script.new
+    Ticketing.open(script.address, timing: Script::QUICK) do |broker|
+      2.times { script.accept }
+      call = Thread.new do
+        broker.acquire("k", wait: 5, **terms) { |ticket| sleep(0.05) while ticket.remaining.positive? }
+      rescue LeaseEndedError => e
+        e
+      end
+      script.answer("A", 7)
+      yield script if block_given?
+      script.answer("R")
+      text(call.value)
+    end
+  ensure
+    script.close
+  end
+
+  def test_work_that_outlasts_a_plain_lease
+    assert_equal "the lease of 1 s #{OVERRUN}; ask for a longer lease", overrun(lease: 1)
+  end
+
+  def test_work_that_outlasts_hold_max
+    assert_equal "the long hold of 1 s #{OVERRUN}; raise hold_max",
+                 overrun(lease: 1, hold_max: 1) { |script| script.answer("G") }
+  end
+
+  def test_a_hold_that_is_lost_before_hold_max
+    message = overrun(lease: 3, hold_max: 60) { |script| %w[G N].each { |op| script.answer(op) } }
+    assert_equal "the long hold #{OVERRUN}; a renewal failed or came too late, " \
+                 "so look for the key in the server's log", message
+  end
+
+  def invalid(wait: 5, lease: 30, budget: 0, hold_max: nil, wait_max: nil)
+    text(assert_raises(InvalidInputError) { Settings.check_terms(wait, lease, budget, hold_max, wait_max) })
+  end
+
+  def test_a_wait_that_looks_like_milliseconds
+    assert_equal "wait 999 s: it must be 0 to 255 s; use wait_max to wait longer", invalid(wait: 999)
+    assert_equal "wait 1000: must be 0 to 255 seconds, not milliseconds; for a longer wait, use wait_max",
+                 invalid(wait: 1000)
+    assert_equal 1000, Settings.check_terms(nil, 30, 0, nil, 1000).wait
+  end
+
+  def test_a_time_that_is_not_a_number
+    %i[wait lease budget hold_max wait_max].each do |name|
+      assert_equal "#{name} must be a number of seconds, not String", invalid(name => "30")
+    end
+    assert_equal "lease must be a number of seconds, not nil", invalid(lease: nil)
+    assert_equal "an acquire needs wait or wait_max; pass one of them, in seconds", invalid(wait: nil)
+  end
+end
