@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"math/rand"
 	"net"
-	"os"
 	"sync/atomic"
 	"time"
 
@@ -29,24 +28,22 @@ type connection struct {
 	awaitsFirstByte atomic.Bool // True while a connection without TLS is waiting for the server's hello to begin.
 }
 
-const noHelloHint = "the server may expect TLS, or a proxy may wait for the client's first byte; " +
-	"in this protocol the server speaks first"
-
 const stillConnectingHint = "the wait ended while the connection was still being made, so wait longer if the server is far away"
 
 // trouble says why the connection is not usable.
 func (c *connection) trouble() error {
+	awaitsFirstByte := c.awaitsFirstByte.Load() // Read this first, because run clears it after storing the failure.
 	before := c.lastFailure.Load()
 	var now error
 	switch {
 	case c.dialer.isLookingUp.Load():
 		now = fmt.Errorf("the name %s is still being looked up", c.dialer.host)
-	case before == nil && c.awaitsFirstByte.Load():
-		return errors.New("no hello yet: " + noHelloHint + "; " + stillConnectingHint)
+	case awaitsFirstByte && (before == nil || errors.Is(*before, errNoHello)):
+		return errNoHello
 	case before == nil:
 		return errors.New("no answer yet; " + stillConnectingHint)
-	case c.awaitsFirstByte.Load() && !errors.Is(*before, wire.ErrNoVerdict): // ErrNoVerdict shows that this server does send hellos.
-		now = errors.New("no hello yet: " + noHelloHint)
+	case awaitsFirstByte && !errors.Is(*before, wire.ErrNoVerdict): // ErrNoVerdict shows that this server does send hellos.
+		now = errNoHello
 	default:
 		return *before
 	}
@@ -69,6 +66,7 @@ func (c *connection) run(ctx context.Context) {
 
 		failure := err
 		c.lastFailure.Store(&failure)
+		c.awaitsFirstByte.Store(false)
 		if ctx.Err() != nil {
 			err = ErrClosed
 		}
@@ -144,7 +142,7 @@ func (c *connection) connect(ctx context.Context) (*session, error) {
 	settings := c.broker.settings
 	tcp, err := c.dialer.dial(ctx)
 	if err != nil {
-		return nil, fmt.Errorf("%w; check the address, and that the server is running", err)
+		return nil, settings.explainDial(err)
 	}
 	stop := context.AfterFunc(ctx, func() { tcp.Close() })
 	defer stop()
@@ -174,7 +172,7 @@ func (c *connection) handshake(conn net.Conn) (nonce wire.Nonce, err error) {
 
 	if secured, ok := conn.(*tls.Conn); ok {
 		if err := secured.Handshake(); err != nil {
-			return nonce, fmt.Errorf("TLS: %w", withCertificateRemedy(err))
+			return nonce, fmt.Errorf("TLS: %w", withCertificateRemedy(err, settings.tls.RootCAs != nil))
 		}
 	}
 
@@ -184,12 +182,16 @@ func (c *connection) handshake(conn net.Conn) (nonce wire.Nonce, err error) {
 		slot = named
 		return c.claim(slot, false)
 	})
-	if c.awaitsFirstByte.Swap(false) && errors.Is(err, os.ErrDeadlineExceeded) {
-		return nonce, fmt.Errorf("no hello within %v: %s", settings.timing.handshake, noHelloHint)
+	if c.awaitsFirstByte.Load() {
+		// This is not always a timeout, because a server with TLS closes a silent connection first.
+		return nonce, reword(errors.Join(errNoHello, err), errNoHello.Error())
 	}
 
 	if err == nil || errors.Is(err, wire.ErrRefused) {
 		c.broker.router.refused.Store(err != nil)
+	}
+	if errors.Is(err, wire.ErrRefused) {
+		return nonce, reword(err, settings.refusalReason())
 	}
 	if err == nil {
 		err = conn.SetDeadline(time.Time{})

@@ -88,13 +88,13 @@ func TestDeadlineNamesAWrongCA(t *testing.T) {
 			conn.Close()
 		}
 	}()
-	waitDeadlineCause(t, open(t, s, WithTLS(trust(t, newAuthority(t)))), "give the client a CA file")
+	waitDeadlineCause(t, open(t, s, WithTLS(trust(t, newAuthority(t)))), "check the file that ca= names")
 }
 
 func TestDeadlineNamesALongAttempt(t *testing.T) {
 	short := fast
 	short.firstAttempt = time.Millisecond
-	waitDeadlineCause(t, open(t, listen(t), withTiming(short)), "no hello yet")
+	waitDeadlineCause(t, open(t, listen(t), withTiming(short)), "sent nothing")
 }
 
 func TestDeadlineNamesAServerThatGrantsNothing(t *testing.T) {
@@ -102,7 +102,7 @@ func TestDeadlineNamesAServerThatGrantsNothing(t *testing.T) {
 	for _, p := range peers {
 		go answerAll(p, wire.Reply{Op: wire.Refused, Code: wire.NotActive})
 	}
-	waitDeadlineCause(t, broker, "no server grants locks now")
+	waitDeadlineCause(t, broker, "not granting locks right now")
 }
 
 func TestDeadlineBlamesNoServerThatIsStillBeingConnected(t *testing.T) {

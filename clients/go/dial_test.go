@@ -81,13 +81,6 @@ func TestSlowLookup(t *testing.T) {
 	}
 }
 
-func TestMissingHelloIsNamedAsTheCause(t *testing.T) {
-	waitCause(t, open(t, listen(t)), "no hello yet: "+noHelloHint)
-	short := fast
-	short.handshake, short.backoffMin = time.Millisecond, time.Hour
-	waitCause(t, open(t, listen(t), withTiming(short)), "no hello within 1ms: "+noHelloHint)
-}
-
 // nodes returns a broker for test servers with these slots. None has accepted a connection yet.
 func nodes(t *testing.T, slots ...byte) (*Broker, []*script) {
 	t.Helper()
@@ -130,7 +123,7 @@ func TestUnreachableLeaderIsNamed(t *testing.T) {
 	t.Parallel()
 	broker, scripts := nodes(t, 0, 1, 2)
 	err := sendOn(t, broker, 1, scripts[0].accept(), scripts[2].accept())
-	expectCause(t, err, fmt.Sprintf("the leader (slot 1) at %s cannot be reached: no hello yet", scripts[1].address()))
+	expectCause(t, err, fmt.Sprintf("the leader (slot 1) at %s cannot be reached: the server accepted", scripts[1].address()))
 }
 
 func TestSlotThatTwoAddressesClaimIsRefused(t *testing.T) {

@@ -31,6 +31,7 @@ func (e environment) target() (target, error) {
 	if !hasURL {
 		if given.addresses == nil {
 			given.addresses = []string{"127.0.0.1:" + portDefault}
+			given.isAddressDefault = true
 		}
 		if given.ca != "" {
 			given.tls = tlsVerified

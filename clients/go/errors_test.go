@@ -9,6 +9,7 @@ import (
 	"os"
 	"strings"
 	"testing"
+	"time"
 )
 
 func TestIsRetryableAgreesWithTheVectors(t *testing.T) {
@@ -60,5 +61,31 @@ func TestErrorsNameTheRemedyAsGoSpellsIt(t *testing.T) {
 func TestARefusedHoldWarnsAgainstARestartThatForgetsLocks(t *testing.T) {
 	if !strings.Contains(ErrHoldRefused.Error(), "no state directory, drain it before you restart it") {
 		t.Errorf("%v lacks the precaution", ErrHoldRefused)
+	}
+}
+
+func TestSentinelsStateTheFactAndOneStep(t *testing.T) {
+	for err, want := range map[error]string{
+		ErrTimeout:  "timed out waiting for the lock; ticketing-server locks shows who holds the key",
+		ErrNoLeader: "the server is not granting locks right now; ticketing-server status on its machine says why",
+		ErrUnauthorized: "the server refused the token, or none was given; " +
+			"check the token in the URL, and the fingerprint if the URL has one",
+		ErrLeaseEnded: "the lease ended before the work did, so another client may have held the key; " +
+			"if the work needs more time, ask for a longer lease or hold",
+		ErrInsufficientLease: "too little of the lease was left by the time this process could use the lock, as after a pause; " +
+			"retry, and ask for a longer lease if it happens again",
+	} {
+		expectMessage(t, err, "ticketing: "+want)
+	}
+}
+
+func TestInsufficientLeaseOnlyBlamesABudgetThatWasSet(t *testing.T) {
+	for budget, want := range map[time.Duration]string{
+		0:           "the lease ran out before this process could use the lock, as after a pause; retry the call",
+		time.Second: "the lock was granted with too little lease left and is being released; ask for a longer lease (0s left, 1s needed)",
+	} {
+		err := terms{budget: budget}.checkTimeLeft(0)
+		expect(t, err, ErrInsufficientLease)
+		expectMessage(t, err, "ticketing: "+want)
 	}
 }

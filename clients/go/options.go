@@ -68,6 +68,8 @@ type settings struct {
 	timing       timing
 	network      network
 	clocks       func() (monotonic, wall time.Time) // Reads the clocks for leases. Tests replace it.
+
+	isAddressDefault bool // Neither the program nor the environment gave an address.
 }
 
 // WithToken sets the client token, the secret with which the broker authenticates. The token must be 16 to 4096

@@ -54,6 +54,7 @@ const (
 type target struct {
 	source           source   // Where the addresses came from, for error messages.
 	addresses        []string // The servers, as host:port.
+	isAddressDefault bool     // Neither a URL nor addresses were given.
 	domain           Domain
 	token, tokenFile string
 	tls              tlsMode
@@ -71,8 +72,8 @@ func (t target) open(options []Option) (*Broker, error) {
 	return Open(t.addresses[0], options...)
 }
 
-// options reads the token file and the CA file, and returns the caller's options plus those for the token and
-// TLS.
+// options reads the token file and the CA file, and returns the caller's options plus those for the target's
+// settings.
 func (t target) options(options []Option) ([]Option, error) {
 	given, err := newSettings(nil, t.domain, options)
 	if err != nil {
@@ -87,7 +88,10 @@ func (t target) options(options []Option) ([]Option, error) {
 			return nil, err
 		}
 	}
-	options = slices.Clone(options)
+	options = append(slices.Clone(options), func(s *settings) error {
+		s.isAddressDefault = t.isAddressDefault
+		return nil
+	})
 	if t.token != "" {
 		options = append(options, WithToken([]byte(t.token)))
 	}

@@ -129,7 +129,7 @@ func refuses(t *testing.T, server authority, config *tls.Config) error {
 
 func TestWrongCAIsRefused(t *testing.T) {
 	err := refuses(t, newAuthority(t), trust(t, newAuthority(t)))
-	expectCause(t, err, "give the client a CA file")
+	expectCause(t, err, "is from a CA that this client doesn't trust; check the file that ca= names (x509: ")
 	var unknown x509.UnknownAuthorityError
 	if !errors.As(err, &unknown) {
 		t.Fatal(err)
@@ -138,6 +138,7 @@ func TestWrongCAIsRefused(t *testing.T) {
 
 func TestSystemRootsRefuseAPrivateCA(t *testing.T) {
 	err := refuses(t, newAuthority(t), &tls.Config{})
+	expectCause(t, err, "is from a CA that this client doesn't trust; add ?ca=PATH to the URL (x509: ")
 	var unknown x509.UnknownAuthorityError
 	if !errors.As(err, &unknown) {
 		t.Fatal(err)
