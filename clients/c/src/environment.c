@@ -146,7 +146,12 @@ ticketing_status ticketing_options_read_env(ticketing_options *options) {
                             "%s is set without TLS; set %s or %s, or remove the name", VARIABLES.server_name,
                             VARIABLES.tls, VARIABLES.tls_ca);
     }
-    return options->endpoint_count == 0 ? ticketing_options_add_address(options, ADDRESS_DEFAULT) : TICKETING_OK;
+
+    if (options->endpoint_count == 0) {
+        status = ticketing_options_add_address(options, ADDRESS_DEFAULT);
+        options->endpoints[0].is_default = status == TICKETING_OK;
+    }
+    return status;
 }
 
 /* Creates the broker if `status` is OK, copies any error message to `error`, and frees the options. */

@@ -8,11 +8,12 @@
 #include "entry.h"
 
 #define STILL_CONNECTING "the wait ended while the connection was still being made; wait longer"
+#define CONNECTION_REFUSED "connection refused; check that the server is running"
 
 const char *failure_of_errno(int error) {
     switch (error) {
     case ECONNREFUSED:
-        return "connection refused; check that the server is running";
+        return CONNECTION_REFUSED;
     case ECONNRESET:
         return "connection reset; check that the server is running and reachable";
     case ETIMEDOUT:
@@ -26,6 +27,14 @@ const char *failure_of_errno(int error) {
     default:
         return "the connection failed; check the address";
     }
+}
+
+const char *failure_of_dial(const endpoint *endpoint, const char *reason) {
+    if (endpoint->is_default && strcmp(reason, CONNECTION_REFUSED) == 0) {
+        return "nothing is listening on this address, which is the default because no URL was given; "
+               "set TICKETING_URL or start a server";
+    }
+    return reason;
 }
 
 int failure_is_refusal(const ticketing_broker *broker) { return broker->is_refused && !broker_any_usable(broker); }
@@ -47,6 +56,23 @@ __attribute__((format(printf, 3, 4))) static void append(char *text, size_t size
     va_end(arguments);
 }
 
+static const char *refusal_reason(const ticketing_options *options) {
+    if (options->token_size > 0) {
+        return options->is_cluster ? "the cluster refused the token, or has a different fingerprint; check both"
+                                   : "the server refused the token; check that it is this server's client token";
+    }
+    if (options->is_cluster) {
+        return "the cluster needs a token, and none was given, or it has a different fingerprint; "
+               "use the cluster's complete URL";
+    }
+    return "the server needs a token, and none was given; put it in the URL, as in ticketing://TOKEN@HOST";
+}
+
+void failure_append_refusal(const ticketing_options *options, char *text, size_t size) {
+    int has_colon = options->token_size > 0 && memchr(options->token, ':', options->token_size) != NULL;
+    append(text, size, "%s%s", refusal_reason(options), has_colon ? "; " COLON_HINT : "");
+}
+
 /* Says what the attempt to connect waits for, or returns NULL. After a failure, only a slow step tells more than that.
  */
 static const char *stuck(const connection *connection) {
@@ -59,11 +85,10 @@ static const char *stuck(const connection *connection) {
     int awaits_first_byte = connection_awaits_first_byte(connection);
     if (connection->failure != NULL) {
         /* A server that gave no verdict has sent its hello, so it does not expect TLS. */
-        return awaits_first_byte && strcmp(connection->failure, NO_VERDICT) != 0 ? "no answer yet; " SPEAKS_FIRST
-                                                                                 : NULL;
+        return awaits_first_byte && strcmp(connection->failure, NO_VERDICT) != 0 ? NO_HELLO : NULL;
     }
     if (awaits_first_byte) {
-        return "no answer yet; " SPEAKS_FIRST "; " STILL_CONNECTING;
+        return NO_HELLO;
     }
     if (connection->state == CONNECTION_CONNECTING) {
         return "no answer yet; " STILL_CONNECTING ", or check the address";
@@ -125,9 +150,20 @@ static const connection *last_failed(const ticketing_broker *broker) {
     return last;
 }
 
+static void describe_refusal(const ticketing_options *options, char *text, size_t size) {
+    if (!options->is_cluster) {
+        append(text, size, "%s: ", options->endpoints[0].address);
+    }
+    failure_append_refusal(options, text, size);
+}
+
 static void describe(const ticketing_broker *broker, char *text, size_t size) {
     const cause *cause = &broker->cause;
     const connection *last = last_failed(broker);
+    if (cause->silent == NULL && failure_is_refusal(broker)) {
+        describe_refusal(broker->options, text, size);
+        return;
+    }
     if (cause->leader != NO_SLOT && broker_usable_slot(broker, cause->leader) == NULL) {
         describe_leader(broker, cause->leader, text, size);
         return;

@@ -4,10 +4,13 @@
 
 #include "broker.h"
 
-/* The remedy if a server without TLS sends no hello. */
-#define SPEAKS_FIRST                                                                                                   \
-    "the server may expect TLS, or a proxy may wait for the client's first byte; in this protocol the server speaks "  \
-    "first"
+/* The reason if a connection without TLS has received no byte. In this protocol, the server speaks first. */
+#define NO_HELLO                                                                                                       \
+    "the server accepted the connection but sent nothing; use ticketings:// if the server has TLS, or else check "     \
+    "the port, and any proxy or service mesh that waits for the client's first byte"
+
+/* For users who write user:password in the URL, as they do for other services. */
+#define COLON_HINT "in a URL, a colon before the @ is part of the token: write ticketing://TOKEN@HOST"
 
 /* The reason if a connection ends between the client's proof and the server's verdict. */
 #define NO_VERDICT                                                                                                     \
@@ -22,5 +25,9 @@ ticketing_status failure_unreachable(ticketing_broker *broker);
 ticketing_status failure_caused_by(ticketing_broker *broker, uint8_t leader, const connection *silent);
 /* Describes a socket error. The string is static; that of strerror is not on every system. */
 const char *failure_of_errno(int error);
+/* Returns the reason for a failed dial, which is `reason` unless the endpoint explains the failure better. */
+const char *failure_of_dial(const endpoint *endpoint, const char *reason);
+/* Adds to `text` why a server refused the proof of a client with these options. */
+void failure_append_refusal(const ticketing_options *options, char *text, size_t size);
 
 #endif

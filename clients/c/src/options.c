@@ -326,6 +326,7 @@ ticketing_options *options_copy(const ticketing_options *options) {
     int is_whole = 1;
     for (size_t index = 0; is_whole && index < options->endpoint_count; index++) {
         is_whole = ticketing_options_add_address(copy, options->endpoints[index].address) == TICKETING_OK;
+        copy->endpoints[index].is_default = options->endpoints[index].is_default;
     }
     copy->is_cluster = options->is_cluster;
     memcpy(copy->fingerprint, options->fingerprint, sizeof copy->fingerprint);

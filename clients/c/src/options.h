@@ -10,6 +10,8 @@ typedef struct endpoint {
     char *address;
     char *host;
     char port[6];
+    /* Neither the program nor the environment gave an address. */
+    int is_default;
 } endpoint;
 
 typedef enum tls_mode { TLS_OFF, TLS_SYSTEM_ROOTS, TLS_CA_FILE, TLS_INSECURE } tls_mode;

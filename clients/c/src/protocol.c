@@ -9,6 +9,9 @@
 #define NOTE_BODY_SIZE 25
 #define VERSION 3
 #define CODE_MAX 7
+#define MODE_OFFSET 10
+#define MODE_SINGLE 0
+#define MODE_CLUSTER 1
 #define MESSAGE_SIZE (16 + 2 + 1 + FINGERPRINT_SIZE + 1 + NONCE_SIZE)
 
 static const uint8_t MAGIC[8] = {'T', 'C', 'K', 'C', 'L', 'I', '3', 0};
@@ -42,12 +45,28 @@ void protocol_single_fingerprint(uint8_t fingerprint[FINGERPRINT_SIZE]) {
     EVP_Digest(TEXT, sizeof TEXT - 1, fingerprint, NULL, EVP_sha256(), NULL);
 }
 
+static int has_our_version(const uint8_t hello[HELLO_SIZE]) {
+    return memcmp(hello, MAGIC, sizeof MAGIC) == 0 && hello[8] == 0 && hello[9] == VERSION;
+}
+
+const char *protocol_mismatch(const uint8_t hello[HELLO_SIZE], const identity *identity) {
+    int expects_cluster = identity->voter_count > 0;
+    if (has_our_version(hello) && hello[MODE_OFFSET] == MODE_CLUSTER && !expects_cluster) {
+        return "the server is a node of a cluster; use the cluster's URL, with all its nodes and its fingerprint";
+    }
+    if (has_our_version(hello) && hello[MODE_OFFSET] == MODE_SINGLE && expects_cluster) {
+        return "this is a single server; use its address alone, without a fingerprint";
+    }
+    return "the server has another version, or a slot outside the cluster; list the addresses of all nodes of a "
+           "cluster, with its fingerprint";
+}
+
 int protocol_prove(const uint8_t hello[HELLO_SIZE], const identity *identity, const uint8_t *token, size_t token_size,
                    uint8_t proof[PROOF_SIZE]) {
-    uint8_t mode = identity->voter_count == 0 ? 0 : 1;
+    uint8_t mode = identity->voter_count == 0 ? MODE_SINGLE : MODE_CLUSTER;
     uint8_t slot = hello[HELLO_SLOT_OFFSET];
-    if (memcmp(hello, MAGIC, sizeof MAGIC) != 0 || hello[8] != 0 || hello[9] != VERSION || hello[10] != mode ||
-        (mode == 0 ? slot != NO_SLOT : slot >= identity->voter_count)) {
+    if (!has_our_version(hello) || hello[MODE_OFFSET] != mode ||
+        (mode == MODE_SINGLE ? slot != NO_SLOT : slot >= identity->voter_count)) {
         return 0;
     }
     uint8_t message[MESSAGE_SIZE];

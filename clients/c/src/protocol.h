@@ -43,6 +43,8 @@ void protocol_single_fingerprint(uint8_t fingerprint[FINGERPRINT_SIZE]);
 /* Checks the server's identity and computes the proof. Returns 0 if the server is another one. */
 int protocol_prove(const uint8_t hello[HELLO_SIZE], const identity *identity, const uint8_t *token, size_t token_size,
                    uint8_t proof[PROOF_SIZE]);
+/* Says why protocol_prove refused a hello. The string is static. */
+const char *protocol_mismatch(const uint8_t hello[HELLO_SIZE], const identity *identity);
 /* Sets *result to the key that names the connection of this hello in withdrawals. Returns 0 if out of memory. */
 int protocol_withdrawal_key(const uint8_t hello[HELLO_SIZE], keys **result);
 

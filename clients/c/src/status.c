@@ -2,6 +2,7 @@
 
 #include <stddef.h>
 
+#include "failure.h"
 #include "protocol.h"
 
 /* The client has checked the key rule, so only the rights remain. */
@@ -23,23 +24,20 @@ static const struct {
     [TICKETING_ERROR_CANCELLED] = {"Cancelled", "the call was cancelled; the lock is not held"},
     [TICKETING_ERROR_CLOSED] =
         {"Closed", "the broker is closed, or belongs to the parent process of this fork; create a new one"},
-    [TICKETING_ERROR_TIMEOUT] = {"Timeout", "the lock was not granted within the wait; wait longer or try again; "
-                                            "ticketing-server locks shows who holds the key"},
+    [TICKETING_ERROR_TIMEOUT] = {"Timeout",
+                                 "timed out waiting for the lock; ticketing-server locks shows who holds the key"},
     [TICKETING_ERROR_BUSY] = {"Busy", "the server is at capacity; try again later or raise its limits"},
     [TICKETING_ERROR_NOT_CONNECTED] = {"NotConnected", "no server could be reached; ticketing_broker_failure says why"},
     [TICKETING_ERROR_UNAUTHORIZED] = {"Unauthorized",
-                                      "the server refused the token, or its cluster has another "
-                                      "fingerprint; check the client's token and fingerprint; in a URL, "
-                                      "a colon before the @ is part of the token: write ticketing://TOKEN@HOST"},
-    [TICKETING_ERROR_NO_LEADER] = {"NoLeader",
-                                   "no server grants locks now: an operator may be draining the service, "
-                                   "the cluster may have no leader, or old leases may have to end after a crash; "
-                                   "wait longer or try again; if it persists, "
-                                   "ticketing-server status shows the cause, such as a failed disk"},
+                                      "the server refused the token, or none was given; check the token in the URL, "
+                                      "and the fingerprint if the URL has one; " COLON_HINT},
+    [TICKETING_ERROR_NO_LEADER] =
+        {"NoLeader", "the server is not granting locks right now; ticketing-server status on its machine says why"},
     [TICKETING_ERROR_REJECTED] = {"Rejected", "the server rejected the request's values; check the server's version"},
-    [TICKETING_ERROR_INSUFFICIENT_LEASE] = {"InsufficientLease",
-                                            "the lock was granted with too little lease left and is being released; "
-                                            "ask for a longer lease"},
+    [TICKETING_ERROR_INSUFFICIENT_LEASE] =
+        {"InsufficientLease",
+         "too little of the lease was left by the time this process could use the lock, as after a pause; "
+         "retry, and ask for a longer lease if it happens again"},
     [TICKETING_ERROR_INDETERMINATE] = {"Indeterminate", "the acquire got no definite answer; do not enter the critical "
                                                         "section: the lock may be held until its lease ends"},
     [TICKETING_ERROR_RELEASE_UNCONFIRMED] =
@@ -47,10 +45,8 @@ static const struct {
     [TICKETING_ERROR_RESOURCES] = {"Resources",
                                    "no memory, thread or file descriptor is available; free some and try again"},
     [TICKETING_ERROR_LEASE_ENDED] = {"LeaseEnded",
-                                     "the work took longer than the lease, or the lock was lost earlier, "
-                                     "so another client may have held it meanwhile; "
-                                     "if the work needs more time, ask for a longer lease or hold; "
-                                     "otherwise check whether renewals failed or an operator freed the key"},
+                                     "the lease ended before the work did, so another client may have held the key; "
+                                     "if the work needs more time, ask for a longer lease or hold"},
     [TICKETING_ERROR_HOLD_REFUSED] = {"HoldRefused",
                                       "the server does not allow long holds; start it, or every node of a "
                                       "cluster, with --long-holds or TICKETING_LONG_HOLDS=true. "

@@ -22,7 +22,7 @@ void tls_end(tls *tls);
 /* Continues the handshake. Returns 1 when it is complete, 0 if more bytes are needed, -1 if it failed. */
 int tls_handshake(tls *tls);
 /* Returns why the handshake failed. The string is static, or is written to `text`. */
-const char *tls_failure(const tls *tls, char *text, size_t size);
+const char *tls_failure(const tls *tls, int has_ca_file, char *text, size_t size);
 /* Takes bytes from the socket. Returns 0 if out of memory. */
 int tls_feed(tls *tls, const uint8_t *bytes, size_t size);
 /* Appends decrypted bytes. Returns 1 if the connection is open, 0 if the peer has closed it, -1 if it failed. */

@@ -29,7 +29,7 @@ static ticketing_status work(ticketing_broker *broker) {
 #include "readme_retry.inc"
 
 int main(void) {
-    require(example() != 0, "the example hid the failure of its work");
+    require(readme_retry() != 0, "the example hid the failure of its work");
     require(second_status == TICKETING_ERROR_TIMEOUT, "the work did not time out on the busy key");
     return 0;
 }

@@ -190,8 +190,8 @@ static void an_expired_ca_asks_for_a_restart(void **state) {
     SSL_CTX_set_verify(context, SSL_VERIFY_PEER, NULL);
     assert_true(tls_start(&session, context, "locks.example", 1));
     SSL_set_verify_result(session.ssl, X509_V_ERR_CERT_HAS_EXPIRED);
-    assert_non_null(
-        strstr(tls_failure(&session, text, sizeof text), "or its CA; restart this program after changing its CA file"));
+    assert_non_null(strstr(tls_failure(&session, 1, text, sizeof text),
+                           "or its CA; restart this program after changing its CA file"));
     tls_end(&session);
     SSL_CTX_free(context);
 }

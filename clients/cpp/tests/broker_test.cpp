@@ -431,6 +431,24 @@ TEST_F(BrokerTest, ARefusedOrInvalidLongHoldThrows) {
     EXPECT_EQ(server().releases, 1);
 }
 
+TEST_F(BrokerTest, InsufficientLeaseOnlyBlamesABudgetThatWasSet) {
+    // The first renewal of each hold finds that its lease has ended.
+    server().restart_answer = 'N';
+    const auto message = [&](seconds budget) -> std::string {
+        try {
+            (void)broker_.hold("k", {times.wait, times.lease, budget}, std::chrono::hours(1));
+        } catch (const ticketing::InsufficientLease &failure) {
+            return failure.what();
+        }
+        return "no error";
+    };
+
+    EXPECT_EQ(message(seconds(0)),
+              "the lease ran out before this process could use the lock, as after a pause; retry the call");
+    EXPECT_EQ(message(seconds(1)),
+              "the lock was granted with too little lease left and is being released; ask for a longer lease");
+}
+
 // One more field would break the first line, and an overload the others.
 TEST_F(BrokerTest, ReleasedProgramsTakeOptionsApartAndPointToMethods) {
     const auto [wait, lease, budget] = times;

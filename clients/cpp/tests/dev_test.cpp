@@ -82,8 +82,7 @@ TEST(Dev, ErrorsNameTheKeysAndTheOptions) {
                              const ticketing::LongWait &bounds) {
         return message_of<ticketing::Error>([&] { (void)broker.long_wait(keys, {wait, 30s}, bounds); });
     };
-    const std::string timeout = "the lock was not granted within the wait; wait longer or try again; "
-                                "ticketing-server locks shows who holds the ";
+    const std::string timeout = "timed out waiting for the lock; ticketing-server locks shows who holds the ";
     EXPECT_EQ(message({"a\x1b"}, 0s, {}), timeout + "key \"a\\u001b\"");
     EXPECT_EQ(message({"b", "a\x1b", "b"}, 0s, {}), timeout + "keys \"a\\u001b\", \"b\"");
     EXPECT_EQ(message({"b"}, 256s, {1h}), "wait: it must be 0 to 255 s; to wait longer, pass wait_max to long_wait");
@@ -93,6 +92,17 @@ TEST(Dev, ErrorsNameTheKeysAndTheOptions) {
     EXPECT_TRUE(message({"b"}, 0s, {1h, 29s}).starts_with("hold_max: "));
     broker.long_wait_async({"a\x1b"}, {0s, 30s}, {1h}, [](ticketing_status, auto) {});
     EXPECT_TRUE(message({"b"}, 0s, {}).ends_with("raise its limit with Options::pending_max"));
+}
+
+TEST(Dev, UnauthorizedSaysThatNoTokenWasGiven) {
+    const ticketing::TestServer server(ticketing::TestServerOptions().tls());
+    const std::string url = server.url();
+    ticketing::Broker broker = ticketing::Broker::from_url("ticketings://" + url.substr(url.find('@') + 1));
+
+    const std::string message = message_of<ticketing::Unauthorized>([&] { (void)broker.acquire("k", {5s, 30s}); });
+    EXPECT_TRUE(message.ends_with(
+        ": the server needs a token, and none was given; put it in the URL, as in ticketing://TOKEN@HOST"))
+        << message;
 }
 
 TEST(Dev, AMissingOrFailingProgramIsExplained) {

@@ -21,7 +21,7 @@ static void work(ticketing::Broker &broker) {
 
 int main() {
     try {
-        example();
+        readme_retry();
         std::cerr << "the example hid the failure of its work\n";
     } catch (const ticketing::Timeout &) {
         return runs == 1 ? 0 : 1;

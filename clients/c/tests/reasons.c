@@ -1,0 +1,254 @@
+/* Tests what the library says about failures. ticketing-server is on the PATH. */
+#include <arpa/inet.h>
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+#include "options.h"
+#include "peers.h"
+#include "ticketing/testing.h"
+
+#define SECRET "s3cr3t-0123456789"
+#define FINGERPRINT "0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef"
+#define DEFAULT_PORT 5225
+#define PATIENCE_MS 20000
+#define STEP_MS 10
+#define TEXT_SIZE_BYTES 2048
+#define NO_HELLO_TEXT                                                                                                  \
+    "the server accepted the connection but sent nothing; use ticketings:// if the server has TLS, or else check "     \
+    "the port, and any proxy or service mesh that waits for the client's first byte"
+
+/* NOLINTBEGIN(bugprone-reserved-identifier): the linker chooses these names. */
+int __real_connect(int fd, const struct sockaddr *address, socklen_t size);
+int __wrap_connect(int fd, const struct sockaddr *address, socklen_t size);
+
+/* Refuses connections to the default port, where a developer's own server may be running. */
+int __wrap_connect(int fd, const struct sockaddr *address, socklen_t size) {
+    if (address->sa_family == AF_INET && ((const struct sockaddr_in *)address)->sin_port == htons(DEFAULT_PORT)) {
+        errno = ECONNREFUSED;
+        return -1;
+    }
+    return __real_connect(fd, address, size);
+}
+/* NOLINTEND(bugprone-reserved-identifier) */
+
+/* Why a broker's first connection failed. */
+typedef struct first_reason {
+    char text[TEXT_SIZE_BYTES];
+    sem_t is_known;
+} first_reason;
+
+static void record(void *context, const ticketing_event *event) {
+    first_reason *reason = context;
+    if (event->kind == TICKETING_EVENT_DISCONNECTED && reason->text[0] == 0) {
+        snprintf(reason->text, sizeof reason->text, "%s", event->reason);
+        sem_post(&reason->is_known);
+    }
+}
+
+/* Creates a broker that records its first reason, and frees the options. */
+static ticketing_broker *open_broker(ticketing_options *options, first_reason *reason) {
+    reason->text[0] = 0;
+    sem_init(&reason->is_known, 0, 0);
+    ticketing_options_set_listener(options, record, reason);
+
+    ticketing_broker *broker = NULL;
+    assert_int_equal(ticketing_broker_new(options, &broker), TICKETING_OK);
+    ticketing_options_free(options);
+    return broker;
+}
+
+static const char *await_reason(first_reason *reason) {
+    sem_wait(&reason->is_known);
+    return reason->text;
+}
+
+/* Returns a listener. For a cluster, the options contain its address three times. */
+static int listen_as(int is_cluster, ticketing_options **options) {
+    int listener = listen_on_loopback("127.0.0.1", options);
+    if (is_cluster) {
+        assert_int_equal(ticketing_options_add_address(*options, (*options)->endpoints[0].address), TICKETING_OK);
+        assert_int_equal(ticketing_options_add_address(*options, (*options)->endpoints[0].address), TICKETING_OK);
+        assert_int_equal(ticketing_options_set_fingerprint(*options, FINGERPRINT), TICKETING_OK);
+    }
+    return listener;
+}
+
+/* Accepts a connection, and sends the hello of a cluster's node or a single server. */
+static int greet(int listener, int is_cluster) {
+    const uint8_t hello[HELLO_SIZE] = {
+        'T', 'C', 'K', 'C', 'L', 'I', '3', 0, 0, 3, (uint8_t)is_cluster, is_cluster ? 0 : NO_SLOT};
+    int fd = accept(listener, NULL, NULL);
+    assert_int_equal(send(fd, hello, sizeof hello, MSG_NOSIGNAL), sizeof hello);
+    return fd;
+}
+
+/* Waits until ticketing_broker_failure gives this text. */
+static void await_failure(ticketing_broker *broker, ticketing_status status, const char *expected) {
+    char text[TEXT_SIZE_BYTES] = "";
+    for (int waited_ms = 0; waited_ms < PATIENCE_MS && strcmp(text, expected) != 0; waited_ms += STEP_MS) {
+        assert_int_equal(ticketing_broker_wait_ready(broker, STEP_MS), status);
+        ticketing_broker_failure(broker, text, sizeof text);
+    }
+    assert_string_equal(text, expected);
+}
+
+static void fixed_texts_state_the_fact_and_one_step(void **state) {
+    (void)state;
+    assert_string_equal(ticketing_strerror(TICKETING_ERROR_TIMEOUT),
+                        "timed out waiting for the lock; ticketing-server locks shows who holds the key");
+    assert_string_equal(ticketing_strerror(TICKETING_ERROR_NO_LEADER),
+                        "the server is not granting locks right now; ticketing-server status on its machine says why");
+    assert_string_equal(ticketing_strerror(TICKETING_ERROR_LEASE_ENDED),
+                        "the lease ended before the work did, so another client may have held the key; "
+                        "if the work needs more time, ask for a longer lease or hold");
+    assert_string_equal(ticketing_strerror(TICKETING_ERROR_INSUFFICIENT_LEASE),
+                        "too little of the lease was left by the time this process could use the lock, as after a "
+                        "pause; retry, and ask for a longer lease if it happens again");
+    assert_non_null(strstr(ticketing_strerror(TICKETING_ERROR_UNAUTHORIZED), "refused the token, or none was given; "));
+}
+
+static void a_missing_hello_is_the_only_cause(void **state) {
+    (void)state;
+    ticketing_options *options;
+    first_reason reason;
+    char expected[TEXT_SIZE_BYTES];
+    int listener = listen_as(0, &options);
+    snprintf(expected, sizeof expected, "%s: " NO_HELLO_TEXT, options->endpoints[0].address);
+    ticketing_broker *broker = open_broker(options, &reason);
+
+    await_failure(broker, TICKETING_ERROR_NOT_CONNECTED, expected);
+    close(accept(listener, NULL, NULL));
+    assert_string_equal(await_reason(&reason), NO_HELLO_TEXT);
+
+    ticketing_broker_free(broker);
+    close(listener);
+}
+
+static void assert_refusal_of_environment(const char *expected) {
+    first_reason reason;
+    ticketing_options *options = ticketing_options_new();
+    assert_int_equal(ticketing_options_read_env(options), TICKETING_OK);
+    ticketing_broker *broker = open_broker(options, &reason);
+    assert_string_equal(await_reason(&reason), expected);
+    ticketing_broker_free(broker);
+}
+
+static void only_the_default_address_blames_the_missing_url(void **state) {
+    (void)state;
+    unsetenv("TICKETING_URL");
+    unsetenv("TICKETING_ADDRESSES");
+    assert_refusal_of_environment("nothing is listening on this address, which is the default because no URL was "
+                                  "given; set TICKETING_URL or start a server");
+
+    setenv("TICKETING_URL", "ticketing://127.0.0.1", 1);
+    assert_refusal_of_environment("connection refused; check that the server is running");
+    unsetenv("TICKETING_URL");
+
+    setenv("TICKETING_ADDRESSES", "127.0.0.1", 1);
+    assert_refusal_of_environment("connection refused; check that the server is running");
+    unsetenv("TICKETING_ADDRESSES");
+}
+
+static void assert_wrong_mode(int is_cluster, const char *expected) {
+    ticketing_options *options;
+    first_reason reason;
+    int listener = listen_as(!is_cluster, &options);
+    ticketing_broker *broker = open_broker(options, &reason);
+
+    int fd = greet(listener, is_cluster);
+    assert_string_equal(await_reason(&reason), expected);
+
+    ticketing_broker_free(broker);
+    close(fd);
+    close(listener);
+}
+
+static void the_wrong_mode_says_what_the_server_is(void **state) {
+    (void)state;
+    assert_wrong_mode(
+        1, "the server is a node of a cluster; use the cluster's URL, with all its nodes and its fingerprint");
+    assert_wrong_mode(0, "this is a single server; use its address alone, without a fingerprint");
+}
+
+static void assert_refused_proof(int is_cluster, const char *token, const char *expected) {
+    ticketing_options *options;
+    first_reason reason;
+    char failure[TEXT_SIZE_BYTES];
+    int listener = listen_as(is_cluster, &options);
+    if (token != NULL) {
+        assert_int_equal(ticketing_options_set_token(options, token, strlen(token)), TICKETING_OK);
+    }
+    snprintf(failure, sizeof failure, "%s: %s", options->endpoints[0].address, expected);
+    ticketing_broker *broker = open_broker(options, &reason);
+
+    uint8_t proof[PROOF_SIZE];
+    int fd = greet(listener, is_cluster);
+    assert_int_equal(recv(fd, proof, sizeof proof, MSG_WAITALL), sizeof proof);
+    assert_int_equal(send(fd, "\0", 1, MSG_NOSIGNAL), 1);
+
+    assert_string_equal(await_reason(&reason), expected);
+    await_failure(broker, TICKETING_ERROR_UNAUTHORIZED, is_cluster ? expected : failure);
+
+    ticketing_broker_free(broker);
+    close(fd);
+    close(listener);
+}
+
+static void a_refusal_says_whether_there_was_a_token(void **state) {
+    (void)state;
+    assert_refused_proof(
+        0, NULL, "the server needs a token, and none was given; put it in the URL, as in ticketing://TOKEN@HOST");
+    assert_refused_proof(0, SECRET, "the server refused the token; check that it is this server's client token");
+    assert_refused_proof(1, NULL,
+                         "the cluster needs a token, and none was given, or it has a different fingerprint; "
+                         "use the cluster's complete URL");
+    assert_refused_proof(1, SECRET, "the cluster refused the token, or has a different fingerprint; check both");
+    assert_refused_proof(0, "user:" SECRET,
+                         "the server refused the token; check that it is this server's client token; "
+                         "in a URL, a colon before the @ is part of the token: write ticketing://TOKEN@HOST");
+}
+
+/* Connects to a server with TLS, but with `query` in place of the query of its URL. */
+static void assert_untrusted(const char *url, const char *query, const char *expected) {
+    char changed[TEXT_SIZE_BYTES];
+    first_reason reason;
+    snprintf(changed, sizeof changed, "%.*s%s", (int)strcspn(url, "?"), url, query);
+    ticketing_options *options = ticketing_options_new();
+    assert_int_equal(ticketing_options_set_url(options, changed), TICKETING_OK);
+
+    ticketing_broker *broker = open_broker(options, &reason);
+    assert_non_null(strstr(await_reason(&reason), expected));
+    ticketing_broker_free(broker);
+}
+
+static void an_unknown_ca_names_the_parameter(void **state) {
+    (void)state;
+    ticketing_test_server *server = ticketing_test_server_start(NULL, 1, TICKETING_TEST_TLS, NULL, 0);
+    ticketing_test_server *other = ticketing_test_server_start(NULL, 1, TICKETING_TEST_TLS, NULL, 0);
+    assert_non_null(server);
+    assert_non_null(other);
+
+    const char *url = ticketing_test_server_url(server);
+    assert_untrusted(url, "", "is from a CA that this client doesn't trust; add ?ca=PATH to the URL (");
+    assert_untrusted(url, strchr(ticketing_test_server_url(other), '?'),
+                     "is from a CA that this client doesn't trust; check the file that ca= names (");
+
+    ticketing_test_server_stop(other);
+    ticketing_test_server_stop(server);
+}
+
+int main(void) {
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(fixed_texts_state_the_fact_and_one_step),
+        cmocka_unit_test(a_missing_hello_is_the_only_cause),
+        cmocka_unit_test(only_the_default_address_blames_the_missing_url),
+        cmocka_unit_test(the_wrong_mode_says_what_the_server_is),
+        cmocka_unit_test(a_refusal_says_whether_there_was_a_token),
+        cmocka_unit_test(an_unknown_ca_names_the_parameter),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
