@@ -49,9 +49,9 @@ Exit codes:
          no leader, the service is waiting for old leases to expire after a
          crash, or an operator has started a drain
   70     a local error, such as reaching the process or open file limit
-  75     the lock was not granted within --wait or --wait-max, or too late for
-         --budget, or the server was at capacity, or the run was skipped
-         because of --hold-min; see --skip-exit-code
+  75     the lock was not granted within --wait or --wait-max, or too little of
+         its lease was left, or the server was at capacity, or the run was
+         skipped because of --hold-min; see --skip-exit-code
   76     indeterminate: the acquire got no definite answer, so the command was not
          run; the lock may be held until its lease expires
   77     the server refused the token, or the cluster fingerprint does not match

@@ -22,13 +22,15 @@ use tokio::time::Instant;
 /// Minimum wait for the lock while probing the minimum-hold key. If our probe makes the lock's
 /// holder skip its run, this gives it time to release the lock to us.
 const WAIT_MIN: Duration = Duration::from_secs(1);
-const TOO_LATE: &str = "the lock was granted with too little of its lease left, so the command was \
-                        not run; try again, or use a shorter --budget";
-const NESTED: &str = "the lock was not granted within the wait. If the `ticketing lock` around \
-                      this call has the same key, waiting longer cannot help, so move the work \
-                      into a script without a lock, call that under the outer lock, and keep this \
-                      lock for runs without the outer one; ticketing-server locks shows who holds \
-                      the key";
+const TOO_LATE_FOR_BUDGET: &str = "the lock was granted with too little of its lease left, so the \
+                                   command was not run; try again, or use a shorter --budget";
+const LEASE_RAN_OUT: &str = "the lease ran out before this process could use the lock, as after a \
+                             pause, so the command was not run; try again, and use a longer \
+                             --lease if it happens again";
+const NESTED: &str = "timed out waiting for the lock. If the `ticketing lock` around this call has \
+                      the same key, waiting longer cannot help, so move the work into a script \
+                      without a lock, call that under the outer lock, and keep this lock for runs \
+                      without the outer one; ticketing-server locks shows who holds the key";
 
 /// The locks that were granted.
 #[derive(Default)]
@@ -132,7 +134,7 @@ impl Held {
         let skipped = lock.skip_exit_code.into();
         let ticket = match acquired {
             Ok(ticket) => self.lock.insert(ticket),
-            Err(Error::InsufficientLease) => return Err(Failure::new(NOT_ACQUIRED, TOO_LATE)),
+            Err(Error::InsufficientLease) => return Err(too_late(lock)),
             Err(Error::Timeout) if minimum_hold.is_some() => {
                 return Err(Failure::new(skipped, "skipped: another run holds the lock"));
             }
@@ -152,12 +154,14 @@ impl Held {
             self.minimum_hold = Some(minimum_hold.acquire(broker, waits).await?);
         }
 
-        if terms.has_budget(ticket) {
-            Ok(ticket)
-        } else {
-            Err(Failure::new(NOT_ACQUIRED, TOO_LATE))
-        }
+        if terms.has_budget(ticket) { Ok(ticket) } else { Err(too_late(lock)) }
     }
+}
+
+/// The failure for a lock with too little of its lease left to start the command.
+fn too_late(lock: &Lock) -> Failure {
+    let problem = if lock.budget.time.is_zero() { LEASE_RAN_OUT } else { TOO_LATE_FOR_BUDGET };
+    Failure::new(NOT_ACQUIRED, problem)
 }
 
 /// Waits for the lock while probing the minimum-hold key. The inner result is that of the acquire.

@@ -9,8 +9,8 @@ use std::io::{self, IsTerminal};
 use std::path::PathBuf;
 use ticketing_auth::{TokenSet, bare, is_url, path_warning, visible_path, without_url_tokens};
 use ticketing_client::{
-    Broker, BrokerBuilder, Error, Hindrance, MISSING_TOKEN_ADVICE, Tls, split_addresses, url_paths,
-    url_without_token,
+    Broker, BrokerBuilder, COLON_ADVICE, Error, Hindrance, MISSING_TOKEN_ADVICE, Tls,
+    split_addresses, url_paths, url_without_token,
 };
 
 /// The environment variable for the token.
@@ -20,13 +20,10 @@ pub(crate) const TOKEN_VARIABLE: &str = "TICKETING_TOKEN";
 pub(crate) const URL_VARIABLE: &str = "TICKETING_URL";
 /// The environment variable in which `ticketing lock` passes the fencing token to its command.
 pub(crate) const FENCING_TOKEN_VARIABLE: &str = "TICKETING_FENCING_TOKEN";
-/// The message of `Error::Unauthorized`, without the hint about a colon in the URL's token that the
-/// client always includes.
-const REFUSED: &str = "the server refused the token, or its cluster has another fingerprint; check \
-                       the client's token and fingerprint";
-/// The same for a single server, which has no fingerprint.
+const REFUSED_BY_CLUSTER: &str =
+    "the cluster refused the token, or has a different fingerprint; check both";
 const REFUSED_BY_SINGLE: &str = "the server refused the token; check that it is this server's \
-                                 token, and leave it out if the server has none";
+                                 client token, and leave it out if the server has none";
 
 #[derive(Args, Debug)]
 #[command(next_help_heading = "Connection")]
@@ -130,7 +127,11 @@ impl Settings {
 
         let tls = self.tls()?;
         let addresses = self.addresses.iter().flat_map(|list| split_addresses(list));
-        let mut builder = Broker::builder().addresses(addresses);
+        let mut builder = if self.has_default_address {
+            Broker::builder().default_address()
+        } else {
+            Broker::builder().addresses(addresses)
+        };
         if let Some(text) = &self.fingerprint {
             builder = builder.fingerprint(text.parse()?);
         }
@@ -243,8 +244,10 @@ impl Settings {
         let mut failure = Failure::from(error);
         if is_refused && let Some(problem) = self.missing_token() {
             failure.problem = problem;
-        } else if is_refused && !self.has_colon_in_token() {
-            failure.problem = if self.is_cluster() { REFUSED } else { REFUSED_BY_SINGLE }.into();
+        } else if is_refused {
+            let problem = if self.is_cluster() { REFUSED_BY_CLUSTER } else { REFUSED_BY_SINGLE };
+            let colon = if self.has_colon_in_token() { COLON_ADVICE } else { "" };
+            failure.problem = format!("{problem}{colon}");
         } else if failure.problem.ends_with(MISSING_TOKEN_ADVICE) {
             // Without a token, the client rejects non-loopback addresses before it even connects.
             failure.problem.extend(self.outer_remedy().map(|remedy| format!("; {remedy}")));
@@ -260,32 +263,39 @@ impl Settings {
             return self.explain(error);
         };
 
-        let (problem, with_url, with_flags) = match hindrance {
-            Hindrance::NoHello => (
-                "accepted the connection, but sent nothing; if it is the client port of a server \
-                 with TLS",
-                "connect with a ticketings:// URL",
-                "add --tls-ca PATH or --tls system",
+        let either = |with_url, with_flags| if self.url.is_some() { with_url } else { with_flags };
+        let reason = match hindrance {
+            Hindrance::NoHello => format!(
+                "{address} accepted the connection but sent nothing; {} if the server has TLS, or \
+                 else check the port, and any proxy or service mesh that waits for the client's \
+                 first byte",
+                either("use ticketings://", "add --tls-ca PATH or --tls system")
             ),
-            Hindrance::NoTls => (
-                "did not answer with TLS; if it is the client port of a server without TLS",
-                "connect with a ticketing:// URL",
-                "leave out --tls and --tls-ca (TICKETING_TLS, TICKETING_TLS_CA)",
+            Hindrance::NoTls => format!(
+                "{address} did not answer with TLS; if it is the client port of a server without \
+                 TLS, {}",
+                either(
+                    "connect with a ticketing:// URL",
+                    "leave out --tls and --tls-ca (TICKETING_TLS, TICKETING_TLS_CA)"
+                )
             ),
-            Hindrance::UnknownIssuer if self.has_ca() => return self.explain(error),
-            Hindrance::UnknownIssuer => (
-                "has a certificate from a CA that is not trusted, or lacks an intermediate \
-                 certificate; to trust its CA",
-                "put ca=PATH in the URL",
-                "use --tls-ca PATH instead of --tls",
+            Hindrance::UnknownIssuer => format!(
+                "the certificate of {address} is from a CA that this client doesn't trust; {}",
+                self.ca_remedy()
             ),
         };
-        let remedy = if self.url.is_some() { with_url } else { with_flags };
-        Error::NotConnected { reason: format!("{address} {problem}, {remedy}") }.into()
+        Error::NotConnected { reason }.into()
     }
 
-    fn has_ca(&self) -> bool {
-        self.tls_ca.is_some() || self.url.as_deref().is_some_and(|url| url_paths(url).1.is_some())
+    /// Says how to trust the server's CA, in terms of the settings that the user has passed.
+    fn ca_remedy(&self) -> &'static str {
+        match self.url.as_deref() {
+            Some(url) if url_paths(url).1.is_some() => "check the file that ca= names",
+            _ if self.tls_ca.is_some() => "check the file that --tls-ca (TICKETING_TLS_CA) names",
+            Some(url) if url.contains('?') => "add &ca=PATH to the URL",
+            Some(_) => "add ?ca=PATH to the URL",
+            None => "use --tls-ca PATH instead of --tls",
+        }
     }
 
     fn is_cluster(&self) -> bool {
@@ -300,12 +310,20 @@ impl Settings {
         if is_in_url || self.token_file.is_some() || env::var_os(TOKEN_VARIABLE).is_some() {
             return None;
         }
-        let other_cause =
-            if self.is_cluster() { ", or its cluster has another fingerprint" } else { "" };
-        let remedy = self.outer_remedy().unwrap_or_else(|| {
-            format!("put the token before @ in the URL, or use --token-file or {TOKEN_VARIABLE}")
-        });
-        Some(format!("the server needs a token and none was given{other_cause}; {remedy}"))
+
+        let problem = if self.is_cluster() {
+            "the cluster needs a token, and none was given, or it has a different fingerprint"
+        } else {
+            "the server needs a token, and none was given"
+        };
+        let remedy = match (&self.url, self.is_cluster()) {
+            (Some(_), false) => {
+                "put it in the URL, as in ticketing://TOKEN@HOST, or use --token-file"
+            }
+            (Some(_), true) => "use the cluster's complete URL, or add --token-file",
+            (None, _) => "pass the token with --token-file or TICKETING_TOKEN",
+        };
+        Some(format!("{problem}; {}", self.outer_remedy().as_deref().unwrap_or(remedy)))
     }
 
     /// Suggests `--pass-token` if we are running under another `ticketing lock`, which may have

@@ -1,8 +1,8 @@
 //! Explains a command line that cannot be parsed.
 
 use crate::args::Arguments;
-use clap::CommandFactory;
 use clap::error::{ContextKind, ContextValue, ErrorKind};
+use clap::{Command, CommandFactory};
 use ticketing_auth::excerpt;
 
 /// Commands of `ticketing-server` that people try with this program.
@@ -65,9 +65,9 @@ pub(crate) fn explain(mut error: clap::Error) -> String {
     }
     if lacks_separator(&error) {
         // A flag that comes later may belong to the command.
-        let unknown = error.get(ContextKind::InvalidArg).map(ToString::to_string);
-        let is_early =
-            std::env::args_os().skip(2).take(2).any(|word| word.to_str() == unknown.as_deref());
+        let is_early = error
+            .get(ContextKind::InvalidArg)
+            .is_some_and(|unknown| key_count_before(&unknown.to_string()) <= 1);
         let separator = "put '--' before the command, as in 'ticketing lock KEY -- ./job.sh'";
         let tips = habit(&error).filter(|_| is_early).into_iter().chain([separator]);
         error.insert(
@@ -120,6 +120,29 @@ fn habit(error: &clap::Error) -> Option<&'static str> {
 fn lacks_key() -> bool {
     let mut words = std::env::args_os().skip(2).take_while(|word| word != "--");
     words.all(|word| word.as_encoded_bytes().starts_with(b"-"))
+}
+
+/// Counts the words before `flag` that `lock` takes as keys. Without `--`, the second of them is
+/// probably the command.
+fn key_count_before(flag: &str) -> usize {
+    let program = Arguments::command();
+    let options = || program.find_subcommand("lock").into_iter().flat_map(Command::get_arguments);
+    let takes_value = |name: &str| {
+        options()
+            .any(|option| option.get_long() == Some(name) && option.get_action().takes_values())
+    };
+
+    let words: Vec<_> = std::env::args_os().skip(2).collect();
+    let mut words = words.iter().map(|word| word.to_str().unwrap_or_default());
+    let mut count = 0;
+    while let Some(word) = words.next().filter(|word| word.split('=').next() != Some(flag)) {
+        if !word.starts_with('-') || word.starts_with("--key=") {
+            count += 1;
+        } else if word != "--key" && word.strip_prefix("--").is_some_and(takes_value) {
+            words.next();
+        }
+    }
+    count
 }
 
 /// Whether `lock` was called without `--`, in the style of `flock`. clap then mistakes the command

@@ -162,7 +162,7 @@ async fn the_exit_code_after_a_signal_is_128_plus_its_number() {
 async fn without_the_lock_the_command_does_not_run() {
     type Script = fn(&Request) -> Act;
     let cases: [(Script, i32, &str); 5] = [
-        (|r| Act::Reply(Reply::TimedOut { request_id: r.id }), 75, "within the wait"),
+        (|r| Act::Reply(Reply::TimedOut { request_id: r.id }), 75, "timed out waiting"),
         (|r| Act::Reply(Reply::Busy { request_id: r.id }), 75, r#"it refused the key "k""#),
         (|r| Act::Reply(Reply::Indeterminate { request_id: r.id }), 76, "no definite answer"),
         (|_| Act::Cut, 76, "no definite answer"),
@@ -198,6 +198,7 @@ async fn the_command_does_not_run_if_the_grant_is_too_late_for_the_budget() {
     command.args(["echo", "ran"]);
     let output = output(command).await;
     assert_eq!((code(&output), stdout(&output)), (75, ""), "{output:?}");
+    assert!(stderr(&output).contains("a shorter --budget"), "{output:?}");
     assert_eq!(server.opcodes(), "AR");
 }
 

@@ -111,7 +111,7 @@ async fn values_may_have_the_spaces_and_quotes_of_an_env_file() {
     let fingerprint = format!(" {}\r", "AB".repeat(32));
     let run = async |list: String| {
         let output = output(lock(list, &["--fingerprint", &fingerprint, "--wait", "3s"])).await;
-        assert!(code(&output) == 69 && stderr(&output).contains("cluster of 3"), "{output:?}");
+        assert!(code(&output) == 69 && stderr(&output).contains("a single server"), "{output:?}");
     };
     tokio::join!(
         run(format!("{address}, {address} ,\t{address},")),

@@ -35,6 +35,8 @@ async fn flags_from_other_tools_get_a_tip_instead_of_a_guess() {
     for (line, tip) in [
         ("lock -n k -- true", "'--wait 0s'"),
         ("lock -n k true", "'--wait 0s'"),
+        ("lock --wait 5s k -c true", "-- sh -c 'COMMAND'"),
+        ("lock --wait-all --lease=9s --key k -c true", "-- sh -c 'COMMAND'"),
         ("lock -w 5 k -- true", "'--wait 30s'"),
         ("lock k --ttl 5 -- true", "'--lease 60s'"),
         ("lock k --password secret -- true", "TICKETING_TOKEN"),
@@ -58,6 +60,8 @@ async fn a_command_without_the_two_hyphens_gets_a_tip() {
         ("lock k ./job.sh", separator),
         ("lock k --wait 5s ./job.sh now", separator),
         ("lock k sh -c true", separator),
+        ("lock --wait-all k sh -c true", separator),
+        ("lock --wait 5s --key k sh -c true", separator),
         ("lock k rsync --all a b", separator),
         ("lock --key k ./job.sh", separator),
         ("lock k --wiat 5s ./job.sh", "'--wait'"),
@@ -67,7 +71,9 @@ async fn a_command_without_the_two_hyphens_gets_a_tip() {
         let arguments: Vec<_> = line.split(' ').collect();
         let refused = output(ticketing(server.address, &arguments)).await;
         assert!(code(&refused) == 64 && stderr(&refused).contains(tip), "{line}: {refused:?}");
-        assert!(!stderr(&refused).contains("use '--key KEY'"), "{line}: {refused:?}");
+        for wrong in ["use '--key KEY'", "to run a shell command"] {
+            assert!(!stderr(&refused).contains(wrong), "{line}: {refused:?}");
+        }
     }
 
     for line in ["lock k --", "lock -- true", "lock k --wait soon", "ping -x"] {

@@ -81,6 +81,43 @@ async fn a_nested_call_times_out() {
     assert!(!failure(server.address, &[], &[]).await.contains("around this call"));
 }
 
+#[cfg(target_os = "linux")]
+#[tokio::test]
+async fn a_waiter_was_stopped_for_its_whole_lease() {
+    use crate::command::{code, end, kill, stderr, stdout, until};
+    use std::sync::OnceLock;
+    use std::time::Duration;
+
+    /// The process that the test has started. Its child, the keeper, makes the requests.
+    static FRONT: OnceLock<u32> = OnceLock::new();
+    fn signal_both(signal: &str) {
+        let id = FRONT.get().expect("started");
+        let keeper = std::fs::read_to_string(format!("/proc/{id}/task/{id}/children"));
+        assert!(kill(signal, &format!("{id} {}", keeper.expect("it lives"))));
+    }
+
+    let server = Server::start(|request| {
+        if request.kind.is_acquire() {
+            signal_both("STOP");
+        }
+        Act::Grant(41)
+    })
+    .await;
+    let arguments = ["lock", "k", "--lease", "1s", "--wait-max", "1h", "--", "echo", "ran"];
+    let child = ticketing(server.address, &arguments).spawn().expect("it runs");
+    FRONT.set(child.id()).expect("the only one");
+
+    until("the acquire", || !server.requests().is_empty()).await;
+    tokio::time::sleep(Duration::from_secs(1)).await;
+    signal_both("CONT");
+
+    let output = end(child).await;
+    assert_eq!((code(&output), stdout(&output)), (75, ""), "{output:?}");
+    let message = stderr(&output);
+    assert!(message.contains("as after a pause") && !message.contains("budget"), "{message}");
+    assert_eq!(server.opcodes(), "AR");
+}
+
 #[tokio::test]
 async fn no_server_is_listening() {
     let address = free_address(Ipv4Addr::LOCALHOST).expect("a free port");
@@ -111,7 +148,7 @@ async fn the_token_is_wrong() {
     let server = Server::start(refuse).await;
     let token = [("TICKETING_TOKEN", "not what this server accepts")];
     let refused = "77: ticketing: the server refused the token; check that it is this server's \
-                   token, and leave it out if the server has none";
+                   client token, and leave it out if the server has none";
     fails(server.address, &[], &token, refused).await;
     let short = "64: ticketing: TICKETING_TOKEN: the token has 5 bytes, but needs at least 16; use \
                  a longer one, such as 32 random bytes in hex";
@@ -121,11 +158,8 @@ async fn the_token_is_wrong() {
 #[tokio::test]
 async fn a_restarted_server_waits_for_old_leases() {
     let server = Server::start(refuse).await;
-    let waiting = "69: ticketing: \
-                   no server grants locks now: an operator may be draining the service, \
-                   the cluster may have no leader, or old leases may have to end after a crash; \
-                   wait longer or try again; if it persists, \
-                   ticketing-server status shows the cause, such as a failed disk";
+    let waiting = "69: ticketing: the server is not granting locks right now; ticketing-server \
+                   status on its machine says why";
     fails(server.address, &[], &[], waiting).await;
 }
 
@@ -158,8 +192,8 @@ async fn the_peer_is_not_the_expected_server() {
         unreachable(
             cluster,
             &[],
-            "handshake: expected a single server, found slot 2 of a cluster; use one address for a \
-             single server, or every node's address and the fingerprint for a cluster"
+            "this is a node of a cluster; use the cluster's URL, with all its nodes and its \
+             fingerprint"
         ),
         unreachable(
             full,
@@ -191,16 +225,9 @@ async fn the_tls_handshake_fails() {
         hindered(
             right,
             &[],
-            "accepted the connection, but sent nothing; if it is the client port of a server with \
-             TLS, add --tls-ca PATH or --tls system"
-        ),
-        unreachable(
-            right,
-            &with_theirs,
-            "TLS: invalid peer certificate: UnknownIssuer; the server's certificate is not signed \
-             by a trusted CA; add its CA to this client's CA file (ca= in the URL, or \
-             TICKETING_TLS_CA instead of TICKETING_TLS) and restart the client, or add \
-             any missing intermediate certificate on the server"
+            "accepted the connection but sent nothing; add --tls-ca PATH or --tls system if the \
+             server has TLS, or else check the port, and any proxy or service mesh that waits for \
+             the client's first byte"
         ),
         unreachable(
             misnamed,
@@ -218,10 +245,24 @@ async fn the_tls_handshake_fails() {
     );
 
     let system = [("SSL_CERT_FILE", with_theirs[1]), ("SSL_CERT_DIR", "")];
-    let untrusted = "69: ticketing: no server could be reached: ADDRESS has a certificate from a \
-                     CA that is not trusted, or lacks an intermediate certificate; to trust its \
-                     CA, use --tls-ca PATH instead of --tls";
-    fails(right, &["--tls", "system"], &system, untrusted).await;
+    let url = format!("ticketings://{right}");
+    let (with_query, with_ca) =
+        (format!("{url}?server_name=127.0.0.1"), format!("{url}?ca={}", with_theirs[1]));
+    let untrusted = async |flags: &[&str], remedy: &str| {
+        let expected = format!(
+            "69: ticketing: no server could be reached: the certificate of ADDRESS is from a CA \
+             that this client doesn't trust; {remedy}"
+        );
+        fails(right, flags, &system, &expected).await;
+    };
+    let urls = [["--url", &url], ["--url", &with_query], ["--url", &with_ca]];
+    tokio::join!(
+        untrusted(&["--tls", "system"], "use --tls-ca PATH instead of --tls"),
+        untrusted(&with_theirs, "check the file that --tls-ca (TICKETING_TLS_CA) names"),
+        untrusted(&urls[0], "add ?ca=PATH to the URL"),
+        untrusted(&urls[1], "add &ca=PATH to the URL"),
+        untrusted(&urls[2], "check the file that ca= names"),
+    );
 
     let empty = [("SSL_CERT_FILE", "/dev/null"), ("SSL_CERT_DIR", "")];
     let none = "64: ticketing: TLS: the operating system has no CA certificates; install them or \

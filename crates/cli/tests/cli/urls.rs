@@ -228,7 +228,7 @@ async fn a_refused_token_is_reported_while_the_wait_goes_on() {
 async fn a_missing_token_is_not_called_refused() {
     let servers = server().await;
     let output = output(with_url(&format!("ticketing://{}", servers.address), &["ping"])).await;
-    let problem = "ticketing: the server needs a token and none was given; put the token before @";
+    let problem = "ticketing: the server needs a token, and none was given; put it in the URL";
     assert!(code(&output) == 77 && stderr(&output).starts_with(problem), "{output:?}");
 }
 

@@ -11,6 +11,9 @@ use std::{io, thread};
 use tokio::sync::oneshot;
 use tokio::time::{sleep_until, timeout};
 
+const NOTHING_AT_DEFAULT: &str = "nothing is listening on this address, which is the default \
+    because no URL was given; set TICKETING_URL or start a server";
+
 type Found = io::Result<Vec<SocketAddr>>;
 
 /// Resolves the host name for one connection, with at most one lookup at a time.
@@ -65,9 +68,11 @@ fn start(
 }
 
 /// Returns the first connection that is made, or the reason why the last attempt failed. The next
-/// attempt begins when one has failed, or after a short time.
+/// attempt begins when one has failed, or after a short time. `is_default` is set if the user gave
+/// no address.
 pub(crate) async fn first_to_connect<S, F: Future<Output = io::Result<S>>>(
     addresses: Vec<SocketAddr>,
+    is_default: bool,
     connect: impl Fn(SocketAddr) -> F,
 ) -> Result<S, String> {
     let mut addresses = addresses.into_iter().take(ADDRESS_COUNT_MAX);
@@ -100,7 +105,11 @@ pub(crate) async fn first_to_connect<S, F: Future<Output = io::Result<S>>>(
             None => continue,
             Some(Ok(Ok(stream))) => return Ok(stream),
             Some(Ok(Err(error))) if error.kind() == io::ErrorKind::ConnectionRefused => {
-                format!("{error}; check that the server is running")
+                if is_default {
+                    NOTHING_AT_DEFAULT.to_owned()
+                } else {
+                    format!("{error}; check that the server is running")
+                }
             }
             Some(Ok(Err(error))) => format!("{error}; check the address"),
             Some(Err(_)) => format!(
@@ -139,7 +148,7 @@ mod tests {
             }
             Ok(address.port())
         };
-        let result = first_to_connect(addresses.collect(), &connect).await;
+        let result = first_to_connect(addresses.collect(), false, &connect).await;
         record();
         (result, times.into_inner().expect("no panic"))
     }
@@ -148,6 +157,16 @@ mod tests {
     async fn an_address_that_drops_packets_delays_the_next_one_briefly() {
         let tried = tried(&[DROPS, REFUSES, ACCEPTS, ACCEPTS]).await;
         assert_eq!(tried, (Ok(ACCEPTS), vec![0, 250, 250, 250]));
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_refusal_says_if_the_address_is_the_default() {
+        let refuse = async |_| Err::<(), _>(io::ErrorKind::ConnectionRefused.into());
+        for is_default in [false, true] {
+            let addresses = vec![SocketAddr::from(([127, 0, 0, 1], REFUSES))];
+            let reason = first_to_connect(addresses, is_default, &refuse).await.expect_err("none");
+            assert_eq!(reason.contains("because no URL was given"), is_default, "{reason}");
+        }
     }
 
     #[tokio::test(start_paused = true)]

@@ -4,12 +4,10 @@ use crate::error::{Error, Hindrance};
 use crate::limits::STEP_SLOW;
 use crate::time::clock::{self, Instant};
 
-/// The advice to show when a plain TCP connection receives no hello from the server.
-pub(crate) const SPEAKS_FIRST: &str = "the server may expect TLS, or a proxy may wait for the \
-    client's first byte; in this protocol the server speaks first";
-/// The likeliest fix for a missing hello, which goes before the other advice.
-const TRY_TLS: &str = "if the server uses TLS, connect with a ticketings:// URL. Also check that \
-    this is its client port";
+/// The message for a connection without TLS on which no byte of the hello has arrived.
+pub(crate) const SENT_NOTHING: &str = "the server accepted the connection but sent nothing; use \
+    ticketings:// if the server has TLS, or else check the port, and any proxy or service mesh \
+    that waits for the client's first byte";
 /// The message for a connection that closes after the hello but before the authentication result.
 pub(crate) const NO_VERDICT: &str = "handshake: the server closed the connection without a result; \
     it has reached its connection limit or is stopping: check its log";
@@ -199,16 +197,11 @@ impl Entry {
             (Step::Lookup, _) => {
                 Some("no answer yet to the DNS lookup; check the name servers".into())
             }
-            (Step::Hello, None) => {
-                Some(format!("no answer yet; {TRY_TLS} (details: {SPEAKS_FIRST}; {CONNECTING})"))
-            }
             (Step::Other | Step::Ending(_), None) => Some(format!("no answer yet; {CONNECTING}")),
             // `NO_VERDICT` means that this server has sent a hello before, so don't suggest that it
             // expects TLS.
             (Step::Hello, Some(NO_VERDICT)) | (Step::Other | Step::Ending(_), Some(_)) => None,
-            (Step::Hello, Some(_)) => {
-                Some(format!("no answer yet; {TRY_TLS} (details: {SPEAKS_FIRST})"))
-            }
+            (Step::Hello, _) => Some(SENT_NOTHING.into()),
         }
     }
 

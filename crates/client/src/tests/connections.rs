@@ -78,7 +78,7 @@ async fn an_unexpected_hello_ends_the_connection_with_a_reason() {
         (with(9, 4), "different protocol version"),
         (with(10, 2), "unknown mode"),
         (with(11, 0), "not valid for its mode"),
-        (in_cluster, "expected a single server, found slot 1 of a cluster"),
+        (in_cluster, "is a node of a cluster; use the cluster's URL"),
     ] {
         let (broker, mut network) = single();
         let (_, stream) = network.dialed().await;

@@ -83,7 +83,7 @@ async fn a_server_that_does_not_speak_first_gets_a_hint() {
     for time in [seconds(1), Duration::from_millis(9020)] {
         let reason = not_connected(error(broker.ready(time).await));
         assert!(
-            reason.contains("first byte; in this protocol the server speaks first"),
+            reason.contains("accepted the connection but sent nothing; use ticketings://"),
             "{reason}"
         );
     }

@@ -96,6 +96,20 @@ fn a_huge_url_or_variable_is_refused_by_its_length() {
 }
 
 #[test]
+fn an_address_is_only_the_default_if_no_variable_gives_it() {
+    for (name, value, is_default) in [
+        ("TICKETING_TOKEN", TOKEN, true),
+        ("TICKETING_ADDRESSES", "127.0.0.1:5225", false),
+        ("TICKETING_URL", "ticketing://127.0.0.1", false),
+    ] {
+        let variable = |asked: &str| (asked == name).then(|| value.into());
+        let builder = BrokerBuilder::from_variables(&Environment(&variable)).expect("valid");
+        let (targets, _) = builder.targets().expect("valid");
+        assert_eq!(targets[0].is_default_address, is_default, "{name}");
+    }
+}
+
+#[test]
 fn methods_may_complete_a_url_but_not_contradict_it() {
     let with = |url: &str| BrokerBuilder::from_url(url).expect("valid");
     let completed = with("ticketings://a").token(TOKEN).tls(Tls::CaFile("c".into())).address("A");
