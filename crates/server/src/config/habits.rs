@@ -12,6 +12,7 @@ const OF_SERVER: &[Habit] = &[
     ("del delete unlock", "to free a stuck key, see 'ticketing-server release --help'"),
     ("describe get keys list", "to see who holds locks, use 'ticketing-server locks'"),
     ("endpoint health info member", "to check a server, use 'ticketing-server status'"),
+    ("reload", "the server reloads changed token, rights and certificate files within a minute"),
     (
         "restart shutdown stop",
         "use the server's supervisor, or SIGTERM. If it is a single server without a state \
@@ -40,6 +41,8 @@ const OF_QUERIES: &[Habit] = &[
 /// If the error is about a known word, replaces clap's guesses with the tip for that word.
 pub(super) fn add_tip(error: &mut clap::Error, subcommand: Option<&str>) {
     let habits = match subcommand {
+        // These have no subcommands, so the unknown word came first, as in `get locks`.
+        Some("locks" | "status") if error.kind() == ErrorKind::InvalidSubcommand => OF_SERVER,
         None | Some("check") => OF_SERVER,
         Some("locks" | "status") => OF_QUERIES,
         Some(_) => return,

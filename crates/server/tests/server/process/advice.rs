@@ -78,6 +78,9 @@ fn words_from_other_tools_get_a_tip_instead_of_a_guess() {
     for (words, tip) in [
         (&["start"][..], "without a subcommand"),
         (&["lock", "k"], "the `ticketing` program"),
+        (&["get", "locks"], "use 'ticketing-server locks'"),
+        (&["endpoint", "status"], "use 'ticketing-server status'"),
+        (&["reload"], "reloads changed token, rights and certificate files"),
         (&["--data-dir", "data"], "--state-dir PATH"),
         (&["--requirepass=secret"], "--token-file PATH"),
         (&["status", "-o", "json"], "--json"),
