@@ -112,7 +112,7 @@ case $source in
     go build -o sell .
     ;;
 esac
-fails_after_one_sale "not granted" "$@"
+fails_after_one_sale "timed out waiting" "$@"
 touch enough
 wait "$holder"
 
@@ -138,6 +138,6 @@ if [[ $source == *.go ]]; then
   mv original "$source"
   add_work "$source" 'time.Sleep(ticket.Remaining())'
   go build -o sell .
-  fails_after_one_sale "longer than the lease" "$@"
+  fails_after_one_sale "ended before the work did" "$@"
 fi
 crash_server
