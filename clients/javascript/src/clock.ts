@@ -2,6 +2,7 @@
 
 import { performance } from "node:perf_hooks";
 import { runInNewContext } from "node:vm";
+import { NO_CALL } from "./events.js";
 import { TIMER_DEFER_MS } from "./limits.js";
 import type { Once } from "./once.js";
 import { startTimer } from "./timers.js";
@@ -38,6 +39,14 @@ export function moment(): Moment {
  */
 export function unseenSince({ monotonic, wall }: Moment): number {
   return wallClock.now() - wall - (now() - monotonic);
+}
+
+/**
+ * Returns how many milliseconds the event loop has spent running code. The time that it waits for
+ * events doesn't count, even if the process is stopped meanwhile.
+ */
+export function busyMs(): number {
+  return performance.eventLoopUtilization().active;
 }
 
 /** The longest delay that `setTimeout` supports. Node.js fires longer timers immediately. */
@@ -81,7 +90,8 @@ export class Alarm {
 
     if (Alarm.#isDeferring) return;
     Alarm.#isDeferring = true;
-    startTimer(() => Alarm.#startDeferred(), TIMER_DEFER_MS, false);
+    // All calls share this timer, so their alarms must not inherit the first caller's context.
+    NO_CALL.runInAsyncScope(() => startTimer(() => Alarm.#startDeferred(), TIMER_DEFER_MS, false));
   }
 
   clear(): void {

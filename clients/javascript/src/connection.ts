@@ -2,9 +2,10 @@
 
 import type * as net from "node:net";
 import * as tls from "node:tls";
-import { certificateRemedy } from "./authorities.js";
+import { whyUntrusted } from "./authorities.js";
 import { Alarm, now, pause } from "./clock.js";
 import { connectToAny, lookUp } from "./dial.js";
+import { NO_CALL } from "./events.js";
 import {
   checkVerdict,
   HELLO_SIZE,
@@ -12,6 +13,7 @@ import {
   ProofRefused,
   proofFor,
   SLOT_OFFSET,
+  whyRefused,
   type Expected,
 } from "./handshake.js";
 import { BACKOFF_MS_MAX, BACKOFF_MS_MIN, HANDSHAKE_MS, LONG_SESSION_MS } from "./limits.js";
@@ -21,15 +23,18 @@ import { ProtocolError } from "./protocol.js";
 import { Session, type SessionOwner } from "./session.js";
 import { readExactly, waitFor } from "./socket.js";
 
-const NO_HELLO_HINT =
-  "the server may expect TLS, or a proxy may wait for the client's first byte; in this protocol the server speaks first";
-const STILL_CONNECTING_HINT =
-  "the wait ended while the connection was still being made, so wait longer if the server is far away";
+const NO_HELLO =
+  "the server accepted the connection but sent nothing; use ticketings:// if the server has TLS, " +
+  "or else check the port, and any proxy or service mesh that waits for the client's first byte";
+const STILL_CONNECTING =
+  "no answer yet; the wait ended while the connection was still being made, so wait longer if the server is far away";
 const NO_VERDICT =
   "handshake: the server closed the connection without a result; it has reached its connection limit or is stopping: check its log";
 
 export interface ConnectionConfig {
   readonly endpoint: Endpoint;
+  /** Whether the endpoint is the default, because the environment has no address. */
+  readonly isDefaultAddress: boolean;
   readonly expected: Expected;
   readonly owner: SessionOwner;
   readonly token: Buffer;
@@ -58,11 +63,15 @@ export class Connection {
   #socket: net.Socket | undefined;
   #lookingUp = false;
   #lastFailure: string | undefined;
+  /** Whether `#lastFailure` has a specific cause, which the next attempt will probably meet too. */
+  #isFailureSpecific = false;
   readonly #finished: Promise<void>;
 
   constructor(config: ConnectionConfig) {
     this.#config = config;
-    this.#finished = this.#run();
+    // The loop outlives the web request that may have created the broker, so keep its reconnects
+    // out of that request's trace.
+    this.#finished = NO_CALL.runInAsyncScope(() => this.#run());
   }
 
   get address(): string {
@@ -71,18 +80,18 @@ export class Connection {
 
   /** Why the connection is not usable. */
   get trouble(): string {
-    const before = this.#lastFailure === undefined ? "" : ` (before: ${this.#lastFailure})`;
     if (this.#lookingUp) {
+      const before = this.#lastFailure === undefined ? "" : ` (before: ${this.#lastFailure})`;
       return `the name ${this.#config.endpoint.host} is still being looked up${before}`;
     }
 
-    const state = this.#awaitsFirstByte ? `no hello yet: ${NO_HELLO_HINT}` : "no answer yet";
-    if (this.#lastFailure === undefined) return `${state}; ${STILL_CONNECTING_HINT}`;
-    // After a `NO_VERDICT` failure, the server is known to send hellos, so the hint about a missing
-    // hello would mislead.
-    return this.#awaitsFirstByte && this.#lastFailure !== NO_VERDICT
-      ? state + before
-      : this.#lastFailure;
+    if (this.#awaitsFirstByte && !this.#isFailureSpecific) return NO_HELLO;
+    return this.#lastFailure ?? STILL_CONNECTING;
+  }
+
+  /** The message for a server that refuses this connection's proof. */
+  get refusal(): string {
+    return whyRefused(this.address, this.#config.expected, this.#config.token);
   }
 
   get #awaitsFirstByte(): boolean {
@@ -146,7 +155,8 @@ export class Connection {
 
       const { session } = this;
       this.session = undefined;
-      this.#lastFailure = this.#closing.happened ? "the broker was closed" : describe(error);
+      this.#lastFailure = this.#closing.happened ? "the broker was closed" : this.#describe(error);
+      this.#isFailureSpecific = error instanceof ProtocolError;
       this.#config.onDisconnected(this, this.#lastFailure);
       session?.end();
     }
@@ -177,27 +187,28 @@ export class Connection {
     let isLate = false;
     const limit = new Alarm(() => {
       isLate = true;
-      const late = `no handshake within ${HANDSHAKE_MS / 1000} s`;
-      this.#socket?.destroy(
-        this.#awaitsFirstByte ? new ProtocolError(`${late}: ${NO_HELLO_HINT}`) : new Error(late),
-      );
+      this.#socket?.destroy(new Error(`no handshake within ${HANDSHAKE_MS / 1000} s`));
     });
     limit.set(HANDSHAKE_MS);
 
     try {
       let socket = plain;
       if (this.#config.tls !== undefined) {
+        const hasCa = this.#config.tls.ca !== undefined;
         const secured = tls.connect({ ...this.#config.tls, socket: plain });
         this.#setSocket(secured);
         await waitFor(secured, "secureConnect", HANDSHAKE_MS).catch((error: unknown) => {
           throw secured.authorizationError
-            ? new ProtocolError(`${describe(error)}: ${certificateRemedy(error)}`)
+            ? new ProtocolError(whyUntrusted(error as Error, hasCa))
             : error;
         });
         socket = secured;
       }
 
-      const hello = await readExactly(socket, HELLO_SIZE);
+      const hello = await readExactly(socket, HELLO_SIZE).catch((error: unknown) => {
+        // A TLS server gives up on a silent client before this client's own time limit.
+        throw socket === plain && plain.bytesRead === 0 ? new ProtocolError(NO_HELLO) : error;
+      });
       const proof = proofFor(hello, this.#config.expected, this.#config.token);
       this.#claimSlot(hello);
       socket.write(proof);
@@ -236,12 +247,16 @@ export class Connection {
 
     throw socket.errored ?? new Error("the connection was closed");
   }
-}
 
-/** Returns the message that tells users why a connection failed or ended. */
-function describe(error: unknown): string {
-  const message = error instanceof Error ? error.message : String(error);
-  const remedy =
-    error instanceof ProtocolError ? "" : "; check the address, the server and the TLS settings";
-  return `${message}${remedy}`;
+  /** Returns the message that tells users why a connection failed or ended. */
+  #describe(error: unknown): string {
+    if (error instanceof ProofRefused) return this.refusal;
+    if (error instanceof ProtocolError) return error.message;
+
+    const message = error instanceof Error ? error.message : String(error);
+    if (this.#config.isDefaultAddress && message.includes("ECONNREFUSED")) {
+      return `nothing is listening on ${this.address}, which is the default because no URL was given; set TICKETING_URL or start a server`;
+    }
+    return `${message}; check the address, the server and the TLS settings`;
+  }
 }

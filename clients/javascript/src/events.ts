@@ -51,8 +51,8 @@ export function callContext(): AsyncResource {
 }
 
 /**
- * The async context for events that no call caused. A socket's own context won't do, because it may
- * belong to whichever web request created the broker.
+ * The async context for events that no call caused, and for the loops and timers that all calls
+ * share. They would otherwise stay in the context of whichever web request started them.
  */
 export const NO_CALL = callContext();
 

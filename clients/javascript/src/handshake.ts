@@ -15,6 +15,11 @@ const SINGLE_FINGERPRINT = createHash("sha256").update("ticketing/single/v3").di
 const SINGLE_SLOT = 255;
 const MODE_REMEDY =
   "use one address for a single server, or the addresses of all nodes of a cluster with its fingerprint";
+/** What to tell a client that expected the other mode, indexed by the mode in the hello. */
+const WRONG_MODES = [
+  "the server is a single server; use its address alone, without a fingerprint",
+  "the server is a node of a cluster; use the cluster's URL, with all its nodes and its fingerprint",
+];
 const VERSION_REMEDY = "use a client and a server of the same protocol version";
 
 /** The expected server: a single server, or any node of a cluster. */
@@ -45,9 +50,13 @@ export function proofFor(hello: Buffer, expected: Expected, token: Buffer): Buff
     );
   }
 
-  if (hello[10] !== mode) {
-    throw new ProtocolError(`handshake: the server runs in the other mode; ${MODE_REMEDY}`);
+  const serverMode = hello[10]!;
+  if (serverMode !== mode) {
+    throw new ProtocolError(
+      WRONG_MODES[serverMode] ?? `handshake: unknown mode ${serverMode}; ${VERSION_REMEDY}`,
+    );
   }
+
   const slot = hello[SLOT_OFFSET]!;
   if (expected.mode === "single" ? slot !== SINGLE_SLOT : slot >= expected.voterCount) {
     throw new ProtocolError(
@@ -67,6 +76,24 @@ export function proofFor(hello: Buffer, expected: Expected, token: Buffer): Buff
       ]),
     )
     .digest();
+}
+
+/** Explains a refused proof. The server doesn't say why, so the client's settings decide. */
+export function whyRefused(address: string, { mode }: Expected, token: Buffer): string {
+  if (token.length === 0) {
+    return mode === "single"
+      ? "the server needs a token, and none was given; put it in the URL, as in ticketing://TOKEN@HOST"
+      : "the cluster needs a token, and none was given, or it has a different fingerprint; use the cluster's complete URL";
+  }
+
+  const reason =
+    mode === "single"
+      ? `${address} refused the token; check that it is this server's client token`
+      : "the cluster refused the token, or has a different fingerprint; check both";
+  // A colon suggests that the URL was written as `user:password@host`.
+  return token.includes(":")
+    ? `${reason}; the token has a colon, and a URL takes no user name: write ticketing://TOKEN@HOST`
+    : reason;
 }
 
 /** Throws unless the handshake's last byte says that the server accepted the client. */

@@ -2,6 +2,7 @@
 // time. BEHAVIOUR.md, "Lease".
 
 import { Alarm, now, type Moment } from "./clock.js";
+import { NO_CALL } from "./events.js";
 import { ANSWER_GRACE_MS, PROBE_MS } from "./limits.js";
 import { isFromFollower, Op } from "./protocol.js";
 import { probeRequest, type Answer, type Request } from "./request.js";
@@ -74,7 +75,7 @@ export class LeaseStart {
   watch(): void {
     if (this.#checking || this.#stopped) return;
     this.#checking = true;
-    this.#nextCheck.set(PROBE_MS);
+    NO_CALL.runInAsyncScope(() => this.#nextCheck.set(PROBE_MS));
   }
 
   stop(): void {

@@ -1,6 +1,7 @@
 // The time for which a holder may rely on its lock.
 
 import { now, unseenSince, type Moment } from "./clock.js";
+import type { EndReason } from "./errors.js";
 import { SUSPENSION_MS_MIN } from "./limits.js";
 import type { Lock } from "./lock.js";
 
@@ -28,5 +29,10 @@ export class Lease {
 
   get remainingMs(): number {
     return Math.max(0, this.validBefore - now());
+  }
+
+  /** Explains the end of the lease. Only meaningful once `remainingMs` is 0. */
+  get endReason(): EndReason {
+    return { subject: `the lease of ${this.seconds} s`, remedy: "ask for a longer lease" };
   }
 }

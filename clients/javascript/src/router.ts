@@ -40,7 +40,6 @@ export class Router implements SessionOwner {
   readonly #slots = new Slots(this.#connections);
   readonly #watchers = new Set<() => void>();
   readonly #waiting = new Set<Caller>();
-  readonly #tokenHasColon: boolean;
   #turnCount = 0;
   #leaderSlot: number | undefined;
   /**
@@ -56,7 +55,6 @@ export class Router implements SessionOwner {
     const voterCount = (fingerprint === undefined ? 0 : endpoints.length) as VoterCount;
     this.voterCount = voterCount;
     this.clientName = config.clientName;
-    this.#tokenHasColon = config.token.includes(":");
 
     const expected: Expected =
       fingerprint === undefined ? { mode: "single" } : { mode: "cluster", voterCount, fingerprint };
@@ -111,9 +109,12 @@ export class Router implements SessionOwner {
 
   /** Returns the error of a call that found no usable connection. */
   unreachable(): TicketingError {
-    if (this.refused) return unauthorized(this.#tokenHasColon);
+    if (this.refused) return unauthorized(this.#connections[0]!.refusal);
+
     const troubles = new Set(
-      this.#connections.map(({ address, trouble }) => `${address}: ${trouble}`),
+      this.#connections.map(({ address, trouble }) =>
+        trouble.includes(address) ? trouble : `${address}: ${trouble}`,
+      ),
     );
     return new NotConnectedError(`no server could be reached: ${[...troubles].join("; ")}`);
   }
@@ -192,6 +193,7 @@ export class Router implements SessionOwner {
     const { listener } = config;
     return new Connection({
       endpoint,
+      isDefaultAddress: config.isDefaultAddress,
       expected,
       owner: this,
       token: config.token,

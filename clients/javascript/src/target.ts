@@ -2,7 +2,13 @@
 
 import { InvalidInputError } from "./errors.js";
 import { PORT_DEFAULT } from "./limits.js";
-import { checkUrlOptions, isLoopback, type BrokerOptions, type UrlOptions } from "./options.js";
+import {
+  checkUrlOptions,
+  IS_DEFAULT_ADDRESS,
+  isLoopback,
+  type TargetOptions,
+  type UrlOptions,
+} from "./options.js";
 import { cleaned } from "./pasted.js";
 import { readToken } from "./token-file.js";
 import {
@@ -15,6 +21,9 @@ import {
 } from "./url.js";
 
 export type Environment = Readonly<Record<string, string | undefined>>;
+
+/** A target that may have the default address, because the environment has none. */
+type FoundTarget = Target & { readonly isDefaultAddress?: boolean };
 
 /** The settings from environment variables other than `TICKETING_URL`. */
 type Variables = { readonly [Name in keyof Target]-?: Target[Name] | undefined };
@@ -37,7 +46,7 @@ export function targetOfUrl(url: string): Target {
   return complete(parseUrl(url, "URL"), "URL");
 }
 
-export function targetOfEnvironment(environment: Environment): Target {
+export function targetOfEnvironment(environment: Environment): FoundTarget {
   const text = variable(environment, URL_VARIABLE);
   const url = text === undefined ? undefined : parseUrl(text, URL_VARIABLE);
   const given = readVariables(environment);
@@ -65,18 +74,30 @@ export function targetOfEnvironment(environment: Environment): Target {
       `it needs TLS; set ${VARIABLES.tls} or ${VARIABLES.ca}, or remove it`,
     );
   }
-  return complete(target, url === undefined ? VARIABLES.addresses : URL_VARIABLE);
+  return {
+    ...complete(target, url === undefined ? VARIABLES.addresses : URL_VARIABLE),
+    isDefaultAddress: url === undefined && given.addresses === undefined,
+  };
 }
 
 /** Combines a target with the caller's options, reading the token file if there is one. */
-export function brokerOptions(target: Target, options: UrlOptions): BrokerOptions {
+export function brokerOptions(target: FoundTarget, options: UrlOptions): TargetOptions {
   checkUrlOptions(options);
   const { addresses, fingerprint, ca: caFile, serverName } = target;
   const token = target.tokenFile === undefined ? target.token : readToken(target.tokenFile);
   const tls = target.tls !== "off" && { caFile, serverName, insecure: target.tls === "insecure" };
 
   const { pendingCountMax, listener, clientName } = options;
-  return { addresses, fingerprint, token, tls, pendingCountMax, listener, clientName };
+  return {
+    addresses,
+    fingerprint,
+    token,
+    tls,
+    pendingCountMax,
+    listener,
+    clientName,
+    [IS_DEFAULT_ADDRESS]: target.isDefaultAddress === true,
+  };
 }
 
 /**

@@ -49,7 +49,7 @@ test("without a server an acquire is NotConnected, and the broker connects as so
   const broker = connect(`127.0.0.1:${port}`);
   await assert.rejects(broker.acquire("k", { wait: 1, lease: 30 }), {
     code: "NotConnected",
-    message: /127\.0\.0\.1:.*ECONNREFUSED/,
+    message: /ECONNREFUSED 127\.0\.0\.1:/,
   });
   await serve({ onRequest: friendly() }, port);
   assert.equal((await broker.acquire("k", TIMES)).token, 1n);

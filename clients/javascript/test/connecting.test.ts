@@ -72,7 +72,7 @@ test("a missing hello is named as the cause", async () => {
   const server = await serve({ hello: Buffer.alloc(0) });
   const broker = connect(server.address);
   await until(() => server.peers.length === 2, "two connections");
-  await assert.rejects(broker.ready(0.1), { code: "NotConnected", message: /a proxy may wait for the client's first byte/ });
+  await assert.rejects(broker.ready(0.1), { code: "NotConnected", message: /accepted the connection but sent nothing/ });
 });
 
 const movedTo = (slot: number) => (request: Received) => request.peer.reply("M", request.requestId, Buffer.from([slot]));

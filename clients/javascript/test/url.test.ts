@@ -40,7 +40,9 @@ function assertRefused(call: () => unknown, says: readonly string[], note = ""):
 /** In the form of the table. */
 function settings({ tokenFile, serverName, ...rest }: Target): unknown {
   const tls = rest.ca === undefined ? rest.tls : "ca";
-  return JSON.parse(JSON.stringify({ ...rest, tls, token_file: tokenFile, server_name: serverName }));
+  return JSON.parse(
+    JSON.stringify({ ...rest, tls, token_file: tokenFile, server_name: serverName, isDefaultAddress: undefined }),
+  );
 }
 
 test("a huge URL or variable is refused by its length", () => {

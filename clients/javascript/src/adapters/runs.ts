@@ -2,7 +2,7 @@
 
 import type { Broker } from "../broker.js";
 import { Alarm } from "../clock.js";
-import { InsufficientLeaseError, InvalidInputError, LeaseEndedError } from "../errors.js";
+import { InsufficientLeaseError, InvalidInputError, leaseEnded } from "../errors.js";
 import { LEASE_SECONDS_MAX, TURN_MS_MAX } from "../limits.js";
 import { checkedTimes, TURN_MS, type AdapterOptions } from "../options.js";
 import type { Ticket } from "../ticket.js";
@@ -91,7 +91,7 @@ export class Runs {
 }
 
 export function checkHeld(ticket: Ticket): void {
-  if (ticket.remainingMs === 0) throw new LeaseEndedError();
+  if (ticket.remainingMs === 0) throw leaseEnded(ticket.endReason);
 }
 
 /**

@@ -1,0 +1,145 @@
+// The messages of acquires that fail.
+
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { Broker, NoLeaderError, TimeoutError } from "../src/index.js";
+import { brokerOptions, targetOfEnvironment, type Environment } from "../src/target.js";
+import { connect, FINGERPRINT, friendly, serve, TIMES } from "./support/broker.js";
+import { ScriptedServer, until, type Script } from "./support/server.js";
+
+const TOKEN = "the-token-of-the-server";
+const OTHER_TOKEN = "the-token-of-the-client";
+
+/** Returns the error of a broker whose connections have each failed, with ADDRESS for every address. */
+async function failure(options: ConstructorParameters<typeof Broker>[0]): Promise<string> {
+  let failureCount = 0;
+  const { addresses, ...rest } = options;
+  const list = [addresses].flat();
+  const broker = connect(list, { ...rest, listener: { disconnected: () => (failureCount += 1) } });
+  await until(() => failureCount >= 2 * Math.max(2, list.length), "failed attempts");
+  return broker.ready(0).then(
+    () => "connected",
+    (error: unknown) => String(error).replace(/127\.0\.0\.1:\d+/g, "ADDRESS"),
+  );
+}
+
+async function threeServers(script: (slot: number) => Script): Promise<string[]> {
+  return (await Promise.all([0, 1, 2].map((slot) => serve(script(slot))))).map(({ address }) => address);
+}
+
+test("Timeout and NoLeader state the fact and one step", () => {
+  assert.equal(new TimeoutError().message, "timed out waiting for the lock; ticketing-server locks shows who holds the key");
+  assert.equal(
+    new NoLeaderError().message,
+    "the server is not granting locks right now; ticketing-server status on its machine says why",
+  );
+});
+
+test("a single server's refusal says whether the client had a token", async () => {
+  const { address: addresses } = await serve({ token: TOKEN });
+  assert.equal(
+    await failure({ addresses }),
+    "UnauthorizedError: the server needs a token, and none was given; put it in the URL, as in ticketing://TOKEN@HOST",
+  );
+
+  const refused = "UnauthorizedError: ADDRESS refused the token; check that it is this server's client token";
+  assert.equal(await failure({ addresses, token: OTHER_TOKEN }), refused);
+  assert.equal(
+    await failure({ addresses, token: `user:${TOKEN}` }),
+    `${refused}; the token has a colon, and a URL takes no user name: write ticketing://TOKEN@HOST`,
+  );
+});
+
+test("a cluster's refusal also names the fingerprint", async () => {
+  const addresses = await threeServers((slot) => ({ mode: "cluster", slot, fingerprint: FINGERPRINT, token: TOKEN }));
+  assert.equal(
+    await failure({ addresses, fingerprint: FINGERPRINT }),
+    "UnauthorizedError: the cluster needs a token, and none was given, or it has a different fingerprint; use the cluster's complete URL",
+  );
+  assert.equal(
+    await failure({ addresses, fingerprint: FINGERPRINT, token: OTHER_TOKEN }),
+    "UnauthorizedError: the cluster refused the token, or has a different fingerprint; check both",
+  );
+});
+
+test("a server in the other mode is named as what it is", async () => {
+  const node = await serve({ mode: "cluster", fingerprint: FINGERPRINT });
+  assert.match(await failure({ addresses: node.address }), /ADDRESS: the server is a node of a cluster; use the cluster's URL, /);
+
+  const addresses = await threeServers(() => ({}));
+  assert.match(await failure({ addresses, fingerprint: FINGERPRINT }), /is a single server; use its address alone, without a/);
+});
+
+test("a silent port gets the same message while it is connected and after it has hung up", async () => {
+  const server = await serve({ hello: Buffer.alloc(0) });
+  let failureCount = 0;
+  const broker = connect(server.address, { listener: { disconnected: () => (failureCount += 1) } });
+  const message =
+    `no server could be reached: ${server.address}: the server accepted the connection but sent nothing; use ticketings:// ` +
+    "if the server has TLS, or else check the port, and any proxy or service mesh that waits for the client's first byte";
+
+  await until(() => server.peers.length === 2, "two connections");
+  await assert.rejects(broker.ready(0.1), { message });
+
+  for (const { socket } of server.peers) socket.end();
+  await until(() => failureCount === 2, "the end of both connections");
+  await assert.rejects(broker.ready(0), { message });
+});
+
+test("a refused connection says so if its address is only the default", async () => {
+  const server = await ScriptedServer.start();
+  const { address } = server;
+  await server.stop();
+  // A free port stands in for the default one, which a real server may be using.
+  const failureIn = (environment: Environment): Promise<string> =>
+    failure({ ...brokerOptions(targetOfEnvironment(environment), {}), addresses: address });
+
+  assert.equal(
+    await failureIn({}),
+    "NotConnectedError: no server could be reached: nothing is listening on ADDRESS, which is the default because no URL was given; " +
+      "set TICKETING_URL or start a server",
+  );
+  for (const environment of [{ TICKETING_URL: "ticketing://127.0.0.1" }, { TICKETING_ADDRESSES: "127.0.0.1" }]) {
+    assert.match(await failureIn(environment), /reached: connect ECONNREFUSED ADDRESS; check the address/);
+  }
+});
+
+test("a wait from 1,000 up is taken for milliseconds, but waitMax accepts it", async () => {
+  const broker = connect((await serve({ onRequest: friendly() })).address);
+  await assert.rejects(broker.acquire("k", { ...TIMES, wait: 1000 }), {
+    code: "InvalidInput",
+    message: "wait 1000: must be 0 to 255 seconds, not milliseconds; for a longer wait, use waitMax",
+  });
+  await assert.rejects(broker.acquire("k", { ...TIMES, wait: 999 }), { message: /\(seconds\); to wait longer, use waitMax/ });
+  await broker.withLock("k", { waitMax: 5000, lease: 30 }, () => undefined);
+});
+
+for (const [budget, message] of [
+  [undefined, "the lease ran out before this process could use the lock, as after a pause; retry the call"],
+  [0.5, "the lock was granted with too little lease left and is being released; ask for a longer lease"],
+] as const) {
+  test(`a grant that is read after its lease, with a budget of ${budget}`, async () => {
+    const answer = friendly();
+    const server = await serve({
+      onRequest(request) {
+        answer(request);
+        if (request.op === "A") Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 1_100);
+      },
+    });
+    await assert.rejects(connect(server.address).acquire("k", { wait: 5, lease: 1, budget }), {
+      code: "InsufficientLease",
+      message,
+    });
+  });
+
+  test(`a long hold that is gone at its first renewal, with a budget of ${budget}`, async () => {
+    const answer = friendly();
+    const server = await serve({
+      onRequest: (request) => (request.op === "G" ? request.peer.reply("N", request.requestId) : answer(request)),
+    });
+    await assert.rejects(connect(server.address).acquire("k", { ...TIMES, holdMax: 60, budget }), {
+      code: "InsufficientLease",
+      message,
+    });
+  });
+}
