@@ -1,9 +1,10 @@
-// Runs the README's retry loop with work that takes a second lock.
+// Runs the README's programs with work that goes wrong.
 
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
+import { startServer } from "../src/testing.js";
 import { friendly, serve } from "./support/broker.js";
 
 const PACKAGE = new URL("../../../", import.meta.url);
@@ -11,9 +12,37 @@ const RUN_MS_MAX = 60_000;
 const PAUSE_MS_MIN = 500;
 const WORK = 'console.log("charged"); await broker.acquire("second", { wait: 0, lease: 30 });';
 
+const README = readFileSync(new URL("README.md", PACKAGE), "utf8");
+
+function run(program: string, url: string): Promise<{ exitCode: unknown; output: string; errors: string }> {
+  const options = { cwd: PACKAGE, env: { TICKETING_URL: url }, timeout: RUN_MS_MAX };
+  return new Promise((resolve) => {
+    execFile(process.execPath, ["--input-type=module", "--eval", program], options, (error, output, errors) =>
+      resolve({ exitCode: error === null ? 0 : error.code, output, errors }),
+    );
+  });
+}
+
+test("the first program fails if its work outlasts the lease", async (context) => {
+  const server = await startServer();
+  context.after(() => server.stop());
+  // The work ends only when a rival has got the key.
+  const work = `
+    const rival = Broker.fromEnv();
+    await (await rival.acquire("order-1234", { wait: 30, lease: 30 })).release();
+    await rival.close();
+    console.log("a rival held the key");`;
+  const first = /```js\n(.*?)```/s.exec(README)![1]!;
+  const program = first.replace("lease: 30", "lease: 2").replace(/console\.log\(`holding.*/, work);
+
+  const { exitCode, output, errors } = await run(program, server.url());
+  assert.equal(output, "a rival held the key\n");
+  assert.equal(exitCode, 1);
+  assert.match(errors, /LeaseEndedError: the lease of 2 s ended before the work did/);
+});
+
 test("the retry loop pauses after a failed acquire, and runs its work once", async () => {
-  const readme = readFileSync(new URL("README.md", PACKAGE), "utf8");
-  const loop = /<!-- run: retry\.mjs.*?```js\n(.*?)```/s.exec(readme)![1]!;
+  const loop = /<!-- run: retry\.mjs.*?```js\n(.*?)```/s.exec(README)![1]!;
   const program = loop.replace(/console\.log\(`holding.*/, WORK);
 
   const answer = friendly();
@@ -27,11 +56,7 @@ test("the retry loop pauses after a failed acquire, and runs its work once", asy
     },
   });
 
-  const options = { cwd: PACKAGE, env: { TICKETING_URL: `ticketing://${address}` }, timeout: RUN_MS_MAX };
-  const [output, errors] = await new Promise<[string, string]>((resolve) => {
-    execFile(process.execPath, ["--input-type=module", "--eval", program], options, (_, ...texts) => resolve(texts));
-  });
-
+  const { output, errors } = await run(program, `ticketing://${address}`);
   assert.equal(output, "charged\n");
   assert.match(errors, /TimeoutError: .*"second"/);
   assert.equal(attemptTimes.length, 2);
