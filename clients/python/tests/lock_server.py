@@ -43,6 +43,11 @@ class LockServer:
         """Wait until no client holds a lock or waits for one."""
         self._expect(lambda: not any(self._queues.values()))
 
+    def forget(self, key: str) -> None:
+        """Drop the requests that a killed client has left in a queue."""
+        with self._changed:
+            self._queues[key.encode()].clear()
+
     def _expect(self, condition: Callable[[], bool]) -> None:
         with self._changed:
             assert self._changed.wait_for(condition, PATIENCE), self._queues

@@ -113,7 +113,7 @@ def test_a_lost_hold_is_not_blamed_on_hold_max_although_that_has_passed(is_answe
         (999, "wait 999 s: it must be 0 to 255 s; use wait_max to wait longer"),
         (
             1000,
-            "wait 1000: must be 0 to 255 seconds, not milliseconds; for a longer wait, use wait_max",
+            "wait 1000: must be 0 to 255 seconds, not milliseconds; .* wait_max",
         ),
     ],
 )

@@ -144,6 +144,8 @@ class Timing:
     slow_reply_grace: float = 3.0
     #: How much longer than a call's own deadline a blocked caller waits for the broker's thread.
     caller_margin: float = 1.0
+    #: How long an interrupted blocking acquire waits for its withdrawal to be written.
+    interrupt_flush: float = 0.1
     #: How often to check whether the machine was suspended, while on_lease_end is waiting.
     lease_watch: float = 1.0
     #: How long the event loop has to respond before the renewal thread renews its overdue holds.
