@@ -147,7 +147,7 @@ final class Acquire {
         long left = grant.left();
         if (left <= 0 || left < options.budget().toNanos()) {
             releaser.release(grant);
-            throw new TicketingException.InsufficientLease();
+            throw new TicketingException.InsufficientLease(options.budget());
         }
         return grant;
     }
@@ -341,7 +341,7 @@ final class Acquire {
             listener.finished();
             listener.granted();
         } else if (outcome == ReleaseOutcome.NOT_HELD) {
-            fail(new TicketingException.InsufficientLease());
+            fail(new TicketingException.InsufficientLease(options.budget()));
         } else if (failure.getCause() instanceof TicketingException.Rejected) {
             fail(new TicketingException.HoldRefused());
         } else {

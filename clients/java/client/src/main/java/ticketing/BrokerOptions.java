@@ -265,6 +265,11 @@ public final class BrokerOptions {
         return endpoints;
     }
 
+    /** Whether the address is the default, because the environment didn't specify any. */
+    boolean hasDefaultAddress() {
+        return origin != null && origin.endpoints == null;
+    }
+
     /** The number of slots of a cluster; 0 in single mode. */
     int slotCount() {
         return fingerprint == null ? 0 : endpoints.size();

@@ -1,9 +1,11 @@
 package ticketing;
 
 import java.security.cert.CertPathBuilderException;
+import java.security.cert.CertPathValidatorException;
 import java.security.cert.CertificateException;
 import java.security.cert.CertificateExpiredException;
 import java.security.cert.CertificateNotYetValidException;
+import java.security.cert.PKIXReason;
 import java.util.regex.Pattern;
 
 /** Says what to do about a refused certificate, because Java's own messages have no remedy. */
@@ -13,27 +15,35 @@ final class CertificateAdvice {
 
     private CertificateAdvice() {}
 
-    /** Returns the advice to append to a failure's message, or an empty string if it isn't a certificate error. */
-    static String after(Throwable failure) {
+    /** Returns the problem and its remedy, or {@code null} if the failure isn't a certificate error. */
+    static String of(Throwable failure, TlsOptions tls) {
         if (!(failure.getCause() instanceof CertificateException refusal)) {
-            return "";
+            return null;
         }
 
         for (Throwable cause = refusal; cause != null; cause = cause.getCause()) {
             if (cause instanceof CertificateExpiredException || cause instanceof CertificateNotYetValidException) {
-                return ": a certificate has expired or is not valid yet; renew it, or check this machine's clock"
+                return "a certificate has expired or is not valid yet; renew it, or check this machine's clock"
                         + "; restart this program after changing its CA file";
             }
-            if (cause instanceof CertPathBuilderException) {
-                return ": the server's certificate is not signed by a trusted CA; "
-                        + "put the CA that issued it in the CA file, and let the server send its whole chain";
+            if (isUnknownCa(cause)) {
+                return "the server's certificate is from a CA that this client doesn't trust; "
+                        + (tls.hasCaFile() ? "check the file that ca= names" : "add ?ca=PATH to the URL");
             }
         }
 
         return WRONG_NAME.matcher(refusal.toString()).find()
-                ? ": the server's certificate is for a different name; "
+                ? "the server's certificate is for a different name; "
                         + "connect to a name in the certificate, or set the server name"
-                : ": the server's certificate is refused; "
+                : "the server's certificate is refused; "
                         + "give the server a certificate for servers, issued by a CA that this client trusts";
+    }
+
+    /** If a trusted CA has the issuer's name but a different key, Java reports that validation failed. */
+    private static boolean isUnknownCa(Throwable cause) {
+        return cause instanceof CertPathBuilderException
+                || cause instanceof CertPathValidatorException invalid
+                        && (invalid.getReason() == PKIXReason.NO_TRUST_ANCHOR
+                                || invalid.getReason() == CertPathValidatorException.BasicReason.INVALID_SIGNATURE);
     }
 }

@@ -48,6 +48,9 @@ final class Connection {
     private volatile Session session;
 
     private volatile String lastFailure;
+    /** Whether the server sent a hello on the connection that failed last. */
+    private volatile boolean wasGreeted;
+
     private volatile boolean closing;
 
     Connection(Endpoint endpoint, BrokerOptions options, Timers timers, WallClock wallClock, Listener listener) {
@@ -84,20 +87,18 @@ final class Connection {
             return "the name is still being looked up; if the lookup stays slow, check the name servers";
         }
         Link current = link;
-        // A full server has sent its hello before, so it does not expect TLS.
-        boolean lacksHello = current != null && current.awaitsPlainHello() && !Link.NO_VERDICT.equals(lastFailure);
-        String hint = lacksHello ? "no hello yet: " + Link.NO_HELLO_HINT : null;
-        if (lastFailure != null || session != null) {
-            return hint;
+        // A server that sent its hello last time doesn't expect TLS, so the last failure is the better explanation.
+        if (current != null && current.awaitsPlainHello() && !wasGreeted) {
+            return Reasons.SILENT;
         }
-        return hint == null ? STILL_CONNECTING : STILL_CONNECTING + "; " + hint;
+        return lastFailure == null && session == null ? STILL_CONNECTING : null;
     }
 
     /** Why the connection is not usable. */
     String obstacle() {
         String awaited = awaited();
         String failure = lastFailure;
-        if (failure == null) {
+        if (failure == null || Reasons.SILENT.equals(awaited)) {
             return awaited != null ? awaited : STILL_CONNECTING;
         }
         return awaited == null ? failure : failure + "; now " + awaited;
@@ -144,18 +145,20 @@ final class Connection {
 
     /** Connects once and serves requests until the connection is lost. */
     private void serve() throws InterruptedException {
+        link = null;
         try {
             serve(new Link(dialer.dial(), endpoint, options));
         } catch (Handshake.ProofRefused refusal) {
             listener.verdict(true);
-            failed(refusal.getMessage());
+            failed(Reasons.refusal(options));
         } catch (IOException | RuntimeException | Error failure) {
             // The connection tries again after any failure.
-            failed(describe(failure));
+            failed(closing ? "the broker is closed" : Reasons.of(failure, options));
         }
     }
 
     private void failed(String reason) {
+        wasGreeted = link != null && link.isGreeted();
         lastFailure = reason;
         listener.disconnected(this, reason);
     }
@@ -196,15 +199,5 @@ final class Connection {
                 backOff.reset();
             }
         }
-    }
-
-    /** Describes a failure for users. The messages of some exceptions are useless without their type. */
-    private String describe(Throwable failure) {
-        if (closing) {
-            return "the broker is closed";
-        }
-        return failure instanceof ConnectionFault
-                ? failure.getMessage()
-                : failure + "; check the address, the server and the TLS settings" + CertificateAdvice.after(failure);
     }
 }

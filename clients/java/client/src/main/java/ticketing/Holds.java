@@ -94,7 +94,7 @@ final class Holds {
 
             long bound = grant.validBefore() + Limits.CALLER_MARGIN.toNanos();
             String interrupted = "interrupted while waiting for the renewal; it continues in the background";
-            return blocking.await(answer, bound, TicketingException.LeaseEnded::new, interrupted);
+            return blocking.await(answer, bound, grant::leaseEnded, interrupted);
         }
 
         private void next() {

@@ -79,6 +79,16 @@ final class LongGrant extends Grant {
         lost.complete(null);
     }
 
+    /** The error for work that has outlasted this hold, which either reached {@code holdMax} or was lost earlier. */
+    synchronized TicketingException.LeaseEnded leaseEnded() {
+        boolean reachedMax = bound != null && lease.validBefore() - bound.validBefore() >= 0;
+        return reachedMax
+                ? new TicketingException.LeaseEnded(
+                        "the long hold of " + TimeUnit.NANOSECONDS.toSeconds(holdNanos) + " s", "raise holdMax")
+                : new TicketingException.LeaseEnded(
+                        "the long hold", "a renewal failed or came too late, so look for the key in the server's log");
+    }
+
     /** Runs the action if a server says that the token no longer holds the lock. */
     void whenLost(Runnable action) {
         lost.thenRun(action);

@@ -125,6 +125,10 @@ public final class TlsOptions {
         return serverName != null ? serverName : endpoint.host();
     }
 
+    boolean hasCaFile() {
+        return ca != null;
+    }
+
     boolean verifiesName() {
         return mode != Target.Tls.INSECURE;
     }

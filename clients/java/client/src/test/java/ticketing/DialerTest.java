@@ -98,7 +98,11 @@ class DialerTest {
             String message = assertThrows(
                             TicketingException.NotConnected.class, () -> broker.awaitReady(Duration.ofSeconds(1)))
                     .getMessage();
-            assertTrue(message.contains("in this protocol the server speaks first"), message);
+            assertEquals(
+                    "no server could be reached: 127.0.0.1:" + mute.getLocalPort() + ": the server accepted the "
+                            + "connection but sent nothing; use ticketings:// if the server has TLS, or else check the "
+                            + "port, and any proxy or service mesh that waits for the client's first byte",
+                    message);
         }
     }
 }

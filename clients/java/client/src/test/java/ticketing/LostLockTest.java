@@ -118,6 +118,7 @@ class LostLockTest {
     void kotlinCanCheckAMockedTicket() {
         Ticket mock = Mockito.mock(Ticket.class);
         Losses.check(mock).run();
+        assertEquals(new TicketingException.LeaseEnded().getMessage(), Losses.leaseEnded(mock).getMessage());
         Mockito.verifyNoInteractions(mock);
     }
 

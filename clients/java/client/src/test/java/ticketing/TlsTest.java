@@ -38,6 +38,7 @@ import org.junit.jupiter.params.provider.ValueSource;
 @Timeout(60)
 class TlsTest {
     private static final char[] PASSWORD = "changeit".toCharArray();
+    private static final String UNKNOWN_CA = ": the server's certificate is from a CA that this client doesn't trust; ";
     private static final AcquireOptions TIMES = AcquireOptions.of(Duration.ofSeconds(20), Duration.ofSeconds(30));
 
     @TempDir
@@ -108,7 +109,7 @@ class TlsTest {
                     broker.acquire("k", TIMES).close();
                     return "ok";
                 } catch (TicketingException.NotConnected notYet) {
-                    if (notYet.getMessage().contains("SSLHandshakeException")) {
+                    if (notYet.getMessage().contains("certificate")) {
                         return notYet.getMessage();
                     }
                 }
@@ -139,8 +140,13 @@ class TlsTest {
     @ParameterizedTest
     @ValueSource(strings = {"TLSv1.2", "TLSv1.3"})
     void anotherAuthorityIsRefused(String version) throws Exception {
-        assertRemedy("trusted CA", attempt(authority("other"), version));
-        assertRemedy("CA", attempt(TlsOptions.systemRoots(), version));
+        assertRemedy(UNKNOWN_CA + "check the file that ca= names (PKIX", attempt(authority("other"), version));
+        assertRemedy(UNKNOWN_CA + "add ?ca=PATH to the URL (PKIX", attempt(TlsOptions.systemRoots(), version));
+    }
+
+    @Test
+    void aTrustedAuthorityWithTheIssuersNameButAnotherKeyIsUnknown() throws Exception {
+        assertRemedy(UNKNOWN_CA + "check the file that ca= names", attemptWithVectors("intermediate", "by-namesake"));
     }
 
     @ParameterizedTest
@@ -163,13 +169,17 @@ class TlsTest {
         "self-signed-expired, self-signed-expired"
     })
     void anExpiredAuthorityAsksForARestart(String trusted, String presented) throws Exception {
+        assertRemedy("; restart this program after changing its CA file", attemptWithVectors(trusted, presented));
+    }
+
+    private static String attemptWithVectors(String trusted, String presented) throws Exception {
         Path folder = Path.of("../../../vectors/inputs/certificates");
         String encoded = Files.readString(folder.resolve("server.key")).replaceAll("-----.*-----", "");
         Key key = KeyFactory.getInstance("EC")
                 .generatePrivate(new PKCS8EncodedKeySpec(Base64.getMimeDecoder().decode(encoded)));
         SSLContext context = context(key, Authorities.read(folder.resolve(presented + ".pem")).get(0));
         TlsOptions tls = TlsOptions.caFile(folder.resolve(trusted + ".pem")).serverName("locks.example");
-        assertRemedy("; restart this program after changing its CA file", attempt(context, tls, "TLSv1.3"));
+        return attempt(context, tls, "TLSv1.3");
     }
 
     @Test

@@ -37,12 +37,13 @@ class LostLockTest {
     }
 
     @Test
-    fun `a block that throws LeaseEnded is silent`() {
+    fun `a block that outlasts its lease throws LeaseEnded with the details, and is silent`() {
         val short = acquireOptions(wait = 5.seconds, lease = 3.seconds)
         val count = warningCount("N") { broker ->
-            assertThrows(TicketingException.LeaseEnded::class.java) {
+            val error = assertThrows(TicketingException.LeaseEnded::class.java) {
                 runBlocking { broker.withLock(key, short) { awaitCancellation() } }
             }
+            assertEquals("the lease of 3 s", error.message?.substringBefore(" ended before the work did"))
         }
         assertEquals(0, count)
     }
