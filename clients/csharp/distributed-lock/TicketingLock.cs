@@ -50,7 +50,7 @@ namespace Ticketing.DistributedLock
         private async Task<IDistributedSynchronizationHandle> Demand(TimeSpan timeout, bool isBlocking, CancellationToken cancellationToken) =>
             await Try(timeout, isBlocking, cancellationToken).ConfigureAwait(false)
             ?? throw new TimeoutException(
-                $"the lock \"{Name}\" was not granted within {timeout}; wait longer or try again; ticketing-server locks shows who holds the key");
+                $"the lock \"{Name}\" was not granted within {timeout}; ticketing-server locks shows who holds the key");
 
         private async Task<IDistributedSynchronizationHandle?> Try(TimeSpan timeout, bool isBlocking, CancellationToken cancellationToken)
         {

@@ -279,7 +279,7 @@ namespace Ticketing
             }
 
             releaser.ReleaseInBackground(keys, grant);
-            throw IsInterrupted ? Unanswered() : new InsufficientLeaseException();
+            throw IsInterrupted ? Unanswered() : new InsufficientLeaseException(options.Budget);
         }
 
         /// <summary>Returns the pause before the next attempt. Throws if the answer ends the call.</summary>
@@ -321,7 +321,7 @@ namespace Ticketing
             caller.ThrowIfCancellationRequested();
             if (longWait?.IsRefused == true)
             {
-                throw new UnauthorizedException(router.TokenHasColon);
+                throw router.Unauthorized();
             }
 
             if (Clock.Now >= deadline)
@@ -351,7 +351,7 @@ namespace Ticketing
             bool answerCounts = refusal != null && router.AnyUsable;
             if (!answerCounts && router.Refused)
             {
-                return new UnauthorizedException(router.TokenHasColon);
+                return router.Unauthorized();
             }
 
             if (refusal is { Op: ReplyOp.Moved } moved && moved.Detail != Reply.NoSlot && router.Unreachable(moved.Detail) is { } reason)

@@ -123,7 +123,7 @@ namespace Ticketing
                 return;
             }
 
-            throw router.Refused ? (TicketingException)new UnauthorizedException(router.TokenHasColon) : router.NotConnected();
+            throw router.Refused ? (TicketingException)router.Unauthorized() : router.NotConnected();
         });
 
         /// <summary>
@@ -310,7 +310,7 @@ namespace Ticketing
                 var acquire = new Acquire(router, releaser, warning, permits, keys, options, closing.Token, cancellationToken);
                 Grant grant = await acquire.Run();
                 _ = acquire.Hold?.Keep(work, closing.Token);
-                return new Ticket(this, releaser, keys, grant, acquire.Hold, options.Budget);
+                return new Ticket(this, releaser, keys, grant, acquire.Hold, options);
             }
             finally
             {

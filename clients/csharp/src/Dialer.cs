@@ -93,9 +93,6 @@ namespace Ticketing
         private const SocketOptionName TcpKeepAliveRetryCount = (SocketOptionName)16;
         private const SocketOptionName TcpKeepAliveInterval = (SocketOptionName)17;
 
-        private const string NoHelloHint =
-            "the server may expect TLS, or a proxy may wait for the client's first byte; in this protocol the server speaks first";
-
         private const string IssuerHint =
             "; if both do, .NET may be waiting for an issuer URL in the server's certificate: give the server its whole chain, "
             + "and add the root CA to the CA file, or before .NET 7 to the system's store";
@@ -107,7 +104,12 @@ namespace Ticketing
         private readonly Settings settings;
         private readonly NameLookup lookup;
         private readonly Action<byte> checkSlot;
-        private volatile bool awaitsPlainHello;
+
+        /// <summary>Whether the current attempt is waiting for a hello without TLS, and the attempt before it got none.</summary>
+        private volatile bool isSilent;
+
+        /// <summary>Whether the first byte of a hello has arrived in the latest attempt.</summary>
+        private bool isGreeted;
 
         /// <param name="endpoint">The address.</param>
         /// <param name="settings">The broker's settings.</param>
@@ -125,18 +127,17 @@ namespace Ticketing
         /// Describes what the current connection attempt is waiting for, or returns <c>null</c> if there is nothing to add to
         /// <paramref name="lastFailure"/>, which is <c>null</c> during the first attempt.
         /// </summary>
-        internal string? Awaited(string? lastFailure)
-        {
-            // After a NoVerdict failure we know that the server sends a plain hello, so don't suggest that it expects TLS.
-            string? hint = awaitsPlainHello && lastFailure != NoVerdict ? "no hello yet: " + NoHelloHint : null;
-            return lookup.IsUnderWay ? "the name is still being looked up; if the lookup stays slow, check the name servers"
-                : lastFailure != null ? hint
-                : hint is null ? StillConnecting
-                : $"{StillConnecting}; {hint}";
-        }
+        internal string? Awaited(string? lastFailure) =>
+            lookup.IsUnderWay ? "the name is still being looked up; if the lookup stays slow, check the name servers"
+            : isSilent ? Reasons.Silent
+            : lastFailure is null ? StillConnecting
+            : null;
 
         internal Link Dial(CancellationToken closing)
         {
+            bool wasGreeted = isGreeted;
+            isGreeted = false;
+
             if (settings.Tls != null)
             {
                 SystemStore.Load(closing);
@@ -145,17 +146,20 @@ namespace Ticketing
             IPAddress[] addresses = lookup.Find(closing);
             Socket socket = Race(new Queue<IPAddress>(addresses.Take(Limits.AddressCountMax)), closing);
 
-            string Slow() => awaitsPlainHello
-                ? "no hello within 10 s: " + NoHelloHint
-                : "no handshake within 10 s; check that both sides use TLS or neither" + (settings.Tls is null ? "" : IssuerHint);
+            string slow = "no handshake within 10 s; check that both sides use TLS or neither" + (settings.Tls is null ? "" : IssuerHint);
             try
             {
-                awaitsPlainHello = settings.Tls is null;
-                return Within(Limits.Handshake, Slow, socket, ShakeHands, closing);
+                // A server that sent its hello last time doesn't expect TLS, so the last failure is the better explanation.
+                isSilent = settings.Tls is null && !wasGreeted;
+                return Within(Limits.Handshake, slow, socket, ShakeHands, closing);
+            }
+            catch (IOException failure) when (settings.Tls is null && !isGreeted)
+            {
+                throw new IOException(Reasons.Silent, failure);
             }
             finally
             {
-                awaitsPlainHello = false;
+                isSilent = false;
             }
         }
 
@@ -213,9 +217,13 @@ namespace Ticketing
         {
             try
             {
-                static string Slow() => "no connection within 5 s; check the address and the firewalls in between";
+                const string Slow = "no connection within 5 s; check the address and the firewalls in between";
                 var socket = new Socket(address.AddressFamily, SocketType.Stream, ProtocolType.Tcp) { NoDelay = true };
                 return Within(Limits.Connect, Slow, socket, to => Connect(to, address), early);
+            }
+            catch (SocketException failure) when (failure.SocketErrorCode == SocketError.ConnectionRefused && settings.HasDefaultAddress)
+            {
+                throw new IOException(Reasons.NobodyAtDefault, failure);
             }
             catch (SocketException failure)
             {
@@ -255,7 +263,8 @@ namespace Ticketing
 
             var hello = new byte[Handshake.HelloSize];
             ReadExactly(stream, hello.AsSpan(0, 1));
-            awaitsPlainHello = false;
+            isGreeted = true;
+            isSilent = false;
             ReadExactly(stream, hello.AsSpan(1));
 
             byte[] proof = Handshake.Prove(hello, settings.Identity, settings.Token);
@@ -271,7 +280,7 @@ namespace Ticketing
         /// throws an <see cref="IOException"/> with the given message.
         /// </summary>
         private static T Within<T>(
-            TimeSpan time, Func<string> message, Socket socket, Func<Socket, T> step, CancellationToken closing)
+            TimeSpan time, string message, Socket socket, Func<Socket, T> step, CancellationToken closing)
         {
             TimeSpan end = Clock.Now + time;
             using var watchdog = new Alarm(() => Link.Abort(socket));
@@ -288,7 +297,7 @@ namespace Ticketing
                     socket.Dispose();
                     if (Clock.Now >= end && !(failure is ProofRefused))
                     {
-                        throw new IOException(message(), failure);
+                        throw new IOException(message, failure);
                     }
 
                     throw;

@@ -19,6 +19,8 @@ namespace Ticketing
     internal sealed class Identity
     {
         internal const byte SingleSlot = 255;
+        internal const byte SingleMode = 0;
+        internal const byte ClusterMode = 1;
 
         private Identity(int slotCount, byte[] fingerprint)
         {
@@ -31,7 +33,7 @@ namespace Ticketing
 
         internal byte[] Fingerprint { get; }
 
-        internal byte Mode => (byte)(SlotCount == 0 ? 0 : 1);
+        internal byte Mode => SlotCount == 0 ? SingleMode : ClusterMode;
 
         internal static Identity Single()
         {
@@ -48,8 +50,6 @@ namespace Ticketing
         internal const int HelloSize = 28;
         private const int NonceOffset = 12;
         private const ushort Version = 3;
-        private const string ModeRemedy =
-            "use one address for a single server, or those of all nodes of a cluster with its fingerprint";
 
         private static readonly byte[] Magic = Encoding.ASCII.GetBytes("TCKCLI3\0");
         private static readonly byte[] ProofDomain = Encoding.ASCII.GetBytes("TCK/CLIENT/AUTH3");
@@ -77,13 +77,20 @@ namespace Ticketing
 
             if (hello[10] != expected.Mode)
             {
-                throw new ProtocolFault("handshake: the server runs in the other mode; " + ModeRemedy);
+                throw new ProtocolFault(hello[10] switch
+                {
+                    Identity.SingleMode => "this is a single server; use its address alone, without a fingerprint",
+                    Identity.ClusterMode => "this is a node of a cluster; use the cluster's URL, with all its nodes and its fingerprint",
+                    byte mode => $"handshake: unknown mode {mode}; use a client and a server of the same protocol version",
+                });
             }
 
             byte slot = Slot(hello);
             if (expected.SlotCount == 0 ? slot != Identity.SingleSlot : slot >= expected.SlotCount)
             {
-                throw new ProtocolFault($"handshake: the server has slot {slot}, which is outside the cluster; " + ModeRemedy);
+                throw new ProtocolFault(
+                    $"handshake: the server has slot {slot}, which is outside the cluster; "
+                    + "use one address for a single server, or those of all nodes of a cluster with its fingerprint");
             }
 
             using var message = new MemoryStream();

@@ -59,6 +59,18 @@ namespace Ticketing
             }
         }
 
+        /// <summary>Whether the last confirmed renewal covers the hold up to its <c>holdMax</c>.</summary>
+        internal bool ReachesHoldMax
+        {
+            get
+            {
+                lock (gate)
+                {
+                    return Earlier(termEnd, term.ValidBefore()) + Limits.ClockTolerance >= Earlier(holdEnd, bound.ValidBefore());
+                }
+            }
+        }
+
         /// <summary>Makes this hold notify <paramref name="leaseWatch"/> as soon as the lock is lost.</summary>
         internal void Watch(LeaseWatch leaseWatch) => watch = leaseWatch;
 
@@ -113,7 +125,7 @@ namespace Ticketing
         {
             lock (gate)
             {
-                return !isStopped && Remaining > TimeSpan.Zero && termEnd + Limits.ClockTolerance < holdEnd;
+                return !isStopped && Remaining > TimeSpan.Zero && !ReachesHoldMax;
             }
         }
 
@@ -143,7 +155,7 @@ namespace Ticketing
 
                 if (outcome == ReleaseOutcome.NotHeld)
                 {
-                    holdEnd = Earlier(holdEnd, Clock.Now);
+                    termEnd = Earlier(termEnd, Clock.Now);
                     return false;
                 }
 

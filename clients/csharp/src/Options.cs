@@ -81,6 +81,9 @@ namespace Ticketing
         /// <summary>The settings that were read from a URL or the environment, if any.</summary>
         internal Target? Origin { get; private set; }
 
+        /// <summary>Whether <see cref="Completed"/> chose the default address, because nothing specified any.</summary>
+        internal bool HasDefaultAddress { get; private set; }
+
         /// <summary>
         /// Reads settings from a URL: <c>ticketing://[TOKEN@]HOST[:PORT][,…][?fingerprint=HEX&amp;token_file=PATH]</c>. Use
         /// <c>ticketings://</c> for TLS, which also allows the <c>ca</c> and <c>server_name</c> parameters.
@@ -147,6 +150,7 @@ namespace Ticketing
 
             var completed = (BrokerOptions)MemberwiseClone();
             completed.Addresses = target.AddressesOrDefault;
+            completed.HasDefaultAddress = target.Addresses is null;
             completed.Fingerprint = target.Fingerprint;
             completed.Token = target.TokenFile is null ? target.Token : Tokens.Read(target.TokenFile);
             completed.Tls = TlsOptions.Of(target, Tls);
@@ -341,6 +345,7 @@ namespace Ticketing
             }
 
             Identity = fingerprint is null ? Identity.Single() : Identity.Member(count, fingerprint);
+            HasDefaultAddress = options.HasDefaultAddress;
             WallClock = options.WallClock;
             Token = CheckedToken(options, Endpoints);
 
@@ -353,6 +358,9 @@ namespace Ticketing
         }
 
         internal Endpoint[] Endpoints { get; }
+
+        /// <summary>Whether the address is the default, because neither the program nor the environment specified any.</summary>
+        internal bool HasDefaultAddress { get; }
 
         internal Identity Identity { get; }
 

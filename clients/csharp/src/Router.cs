@@ -16,6 +16,7 @@ namespace Ticketing
         private const int SingleConnectionCount = 2;
 
         private readonly Connection[] connections;
+        private readonly Settings settings;
         private readonly Events? events;
         private readonly object gate = new object();
         private readonly Slots slots;
@@ -42,8 +43,8 @@ namespace Ticketing
 
         internal Router(Settings settings, Events? events)
         {
+            this.settings = settings;
             this.events = events;
-            TokenHasColon = settings.Token.Contains((byte)':');
 
             // To keep acquires in order, don't fall back to another connection until a lost one has handed back its unsent
             // requests.
@@ -64,8 +65,6 @@ namespace Ticketing
 
         internal Line Line { get; }
 
-        internal bool TokenHasColon { get; }
-
         internal Notes Notes { get; } = new Notes();
 
         internal bool AnyUsable => connections.Any(connection => connection.Session != null);
@@ -76,6 +75,8 @@ namespace Ticketing
         /// <summary>Whether the server refused the client token in the most recent handshake that got a result.</summary>
         internal bool Refused => refused;
 
+        internal UnauthorizedException Unauthorized() => new UnauthorizedException(settings);
+
         /// <summary>
         /// Builds the error that explains why no connection is usable, from the last failure and the connection attempts in
         /// progress.
@@ -85,7 +86,8 @@ namespace Ticketing
             Connection failed = lastFailed;
             string text = $"{failed.Address}: {failed.Obstacle}";
 
-            foreach (Connection other in connections)
+            // A single server's spare connection would only repeat the address, with a less useful reason.
+            foreach (Connection other in connections.Where(other => other.Address != failed.Address))
             {
                 if (other.Awaited is { } awaited && !text.Contains(awaited))
                 {
@@ -160,9 +162,9 @@ namespace Ticketing
         }
 
         /// <summary>Called after a session and its requests have ended, or an attempt to connect has failed.</summary>
-        internal void Disconnected(Connection connection, Exception reason)
+        internal void Disconnected(Connection connection, string reason, bool isRefusal)
         {
-            if (reason is ProofRefused)
+            if (isRefusal)
             {
                 refused = true;
             }
@@ -173,7 +175,7 @@ namespace Ticketing
                 slots.Lost(connection);
                 Leave(connection);
             });
-            events?.Disconnected(connection.Address, reason.Message);
+            events?.Disconnected(connection.Address, reason);
         }
 
         /// <summary>Steers requests away from a server that has answered Moved, NoLeader or NotActive.</summary>

@@ -75,9 +75,14 @@ namespace Ticketing.Tests
         [Test]
         public void ACallThatEndsBeforeTheHelloGivesAHint()
         {
-            Broker broker = Connect(Keep(new ScriptedServer(ScriptedServer.GrantAll())).Address);
+            string address = Keep(new ScriptedServer(ScriptedServer.GrantAll())).Address;
+            Broker broker = Connect(address);
             var failure = Assert.ThrowsAsync<NotConnectedException>(() => broker.ReadyAsync(TimeSpan.FromSeconds(1)));
-            Assert.That(failure!.Message, Does.Contain("in this protocol the server speaks first"));
+            Assert.That(
+                failure!.Message,
+                Is.EqualTo(
+                    $"no server could be reached: {address}: the server accepted the connection but sent nothing; use ticketings:// if the "
+                    + "server has TLS, or else check the port, and any proxy or service mesh that waits for the client's first byte"));
         }
 
         private static Link Dial(ScriptedServer server, params IPAddress[] addresses)

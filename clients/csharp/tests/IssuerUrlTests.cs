@@ -74,7 +74,7 @@ namespace Ticketing.Tests
         {
             Releaser.IgnoreFailure(OwnThread.Run("test", () => AnswerDownloads("intermediate", "root")));
             var failure = Assert.Throws<AuthenticationException>(() => Dial(Trusting("other"), sendsIntermediate: false));
-            Assert.That(failure!.Message, Does.Contain("not signed by a trusted CA"));
+            Assert.That(failure!.Message, Does.Contain("from a CA that this client doesn't trust"));
         }
 
         [Test]

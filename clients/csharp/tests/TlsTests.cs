@@ -17,6 +17,7 @@ namespace Ticketing.Tests
     {
         private const string ServerAuthentication = "1.3.6.1.5.5.7.3.1";
         private const string ClientAuthentication = "1.3.6.1.5.5.7.3.2";
+        private const string UnknownCa = "TLS: the server's certificate is from a CA that this client doesn't trust; ";
 
         private static readonly TimeSpan HandshakeTimeMax = TimeSpan.FromSeconds(60);
 
@@ -56,11 +57,13 @@ namespace Ticketing.Tests
         [Test]
         public async Task AnotherAuthorityIsRefused()
         {
-            string unsigned = "TLS: the server's certificate is not signed by a trusted CA; ";
-            Assert.That(await Attempt(TlsOptions.CaFile(Pem("other"))), Does.StartWith("NotConnected").And.Contains(unsigned));
-            string untrusted = "TLS: the server's certificate is not trusted: ";
-            Assert.That(await Attempt(TlsOptions.SystemRoots()), Does.StartWith("NotConnected").And.Contains(untrusted).And.Contains("CA file"));
+            Assert.That(await Attempt(TlsOptions.CaFile(Pem("other"))), Does.StartWith("NotConnected").And.EndsWith(UnknownCa + "check the file that ca= names"));
+            Assert.That(await Attempt(TlsOptions.SystemRoots()), Does.StartWith("NotConnected").And.EndsWith(UnknownCa + "add ?ca=PATH to the URL"));
         }
+
+        [Test]
+        public async Task ATrustedAuthorityWithTheIssuersNameButAnotherKeyIsUnknown() =>
+            Assert.That(await AttemptWithVectors("intermediate", "by-namesake"), Does.EndWith(UnknownCa + "check the file that ca= names"));
 
         [Test]
         public async Task AnotherHostNameIsRefused()
@@ -81,14 +84,8 @@ namespace Ticketing.Tests
         [TestCase("expired-root", "by-expired-root")]
         [TestCase("expired-intermediate", "by-expired-intermediate")]
         [TestCase("self-signed-expired", "self-signed-expired")]
-        public async Task AnExpiredAuthorityAsksForARestart(string trusted, string presented)
-        {
-            static string Input(string name) => Path.Combine(VectorTests.Folder(), "inputs", "certificates", name);
-            using var withKey = X509Certificate2.CreateFromPemFile(Input(presented + ".pem"), Input("server.key"));
-            using var certificate = new X509Certificate2(withKey.Export(X509ContentType.Pfx));
-            TlsOptions tls = TlsOptions.CaFile(Input(trusted + ".pem")).WithServerName("locks.example");
-            Assert.That(await Attempt(tls, certificate), Does.Contain("; restart this program after changing its CA file"));
-        }
+        public async Task AnExpiredAuthorityAsksForARestart(string trusted, string presented) =>
+            Assert.That(await AttemptWithVectors(trusted, presented), Does.Contain("; restart this program after changing its CA file"));
 
         [Test]
         public async Task InsecureAcceptsAnyCertificate()
@@ -158,6 +155,14 @@ namespace Ticketing.Tests
         }
 
         private string Pem(string name) => Path.Combine(folder, name + ".pem");
+
+        private async Task<string> AttemptWithVectors(string trusted, string presented)
+        {
+            static string Input(string name) => Path.Combine(VectorTests.Folder(), "inputs", "certificates", name);
+            using var withKey = X509Certificate2.CreateFromPemFile(Input(presented + ".pem"), Input("server.key"));
+            using var certificate = new X509Certificate2(withKey.Export(X509ContentType.Pfx));
+            return await Attempt(TlsOptions.CaFile(Input(trusted + ".pem")).WithServerName("locks.example"), certificate);
+        }
 
         /// <summary>Returns "ok", or the error's name and message.</summary>
         private async Task<string> Attempt(TlsOptions tls, X509Certificate2? certificate = null)

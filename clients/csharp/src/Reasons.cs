@@ -1,0 +1,30 @@
+namespace Ticketing
+{
+    /// <summary>Messages that explain why a connection failed. <see cref="Router"/> puts the server's address before them.</summary>
+    internal static class Reasons
+    {
+        /// <summary>A connection without TLS is open or has ended, and the server hasn't sent a byte.</summary>
+        internal const string Silent =
+            "the server accepted the connection but sent nothing; use ticketings:// if the server has TLS, "
+            + "or else check the port, and any proxy or service mesh that waits for the client's first byte";
+
+        internal const string NobodyAtDefault =
+            "nothing is listening on this address, which is the default because no URL was given; set TICKETING_URL or start a server";
+
+        /// <summary>Explains a refused handshake. The server doesn't say whether the token or the fingerprint was wrong.</summary>
+        internal static string Refusal(Settings settings)
+        {
+            bool hasToken = settings.Token.Length > 0;
+            if (settings.Identity.SlotCount > 0)
+            {
+                return hasToken
+                    ? "the cluster refused the token, or has a different fingerprint; check both"
+                    : "the cluster needs a token, and none was given, or it has a different fingerprint; use the cluster's complete URL";
+            }
+
+            return hasToken
+                ? $"{settings.Endpoints[0].Address} refused the token; check that it is this server's client token"
+                : "the server needs a token, and none was given; put it in the URL, as in ticketing://TOKEN@HOST";
+        }
+    }
+}

@@ -1,0 +1,136 @@
+using System;
+using System.IO;
+using System.Net;
+using System.Net.Sockets;
+using System.Text;
+using System.Threading;
+using System.Threading.Tasks;
+using NUnit.Framework;
+
+namespace Ticketing.Tests
+{
+    /// <summary>Errors say what the client knows about their cause.</summary>
+    [TestFixture]
+    [FixtureLifeCycle(LifeCycle.InstancePerTestCase)]
+    [Parallelizable(ParallelScope.Children)]
+    public sealed class MessageTests : BrokerFixture
+    {
+        private const string Token = "a-token-that-is-wrong";
+        private const string Overrun = " ended before the work did, so another client may have held the key; ";
+
+        private static readonly AcquireOptions Brief = new AcquireOptions(TimeSpan.FromSeconds(20), TimeSpan.FromSeconds(4));
+
+        [Test]
+        public void TimeoutAndNoLeaderGiveOneStep()
+        {
+            Assert.That(
+                new LockTimeoutException(new[] { new[] { (byte)'k' } }).Message,
+                Is.EqualTo("timed out waiting for the lock; ticketing-server locks shows who holds the key \"k\""));
+            Assert.That(
+                new NoLeaderException().Message,
+                Is.EqualTo("the server is not granting locks right now; ticketing-server status on its machine says why"));
+        }
+
+        [TestCase(false, "", "the server needs a token, and none was given; put it in the URL, as in ticketing://TOKEN@HOST")]
+        [TestCase(false, Token, "127.0.0.1:1 refused the token; check that it is this server's client token")]
+        [TestCase(true, "", "the cluster needs a token, and none was given, or it has a different fingerprint; use the cluster's complete URL")]
+        [TestCase(true, Token, "the cluster refused the token, or has a different fingerprint; check both")]
+        public void ARefusalNamesOnlyWhatTheClientHas(bool isCluster, string token, string expected)
+        {
+            BrokerOptions options = isCluster
+                ? new BrokerOptions("127.0.0.1:1", "127.0.0.1:2", "127.0.0.1:3") { Fingerprint = new string('0', 64) }
+                : new BrokerOptions("127.0.0.1:1");
+            Assert.That(new UnauthorizedException(new Settings(options.WithToken(token))).Message, Is.EqualTo(expected));
+        }
+
+        [TestCase(null, true)]
+        [TestCase("ticketing://127.0.0.1", false)]
+        public void OnlyAnAddressThatNobodyGaveIsCalledTheDefault(string? url, bool isDefault)
+        {
+            var settings = new Settings(new BrokerOptions().WithEnvironment(name => name == "TICKETING_URL" ? url : null).Completed());
+
+            // A port that is bound but not listening stands in for the default port, which a real server may be using.
+            using var bound = new Socket(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp);
+            bound.Bind(new IPEndPoint(IPAddress.Loopback, 0));
+            var failure = Assert.Throws<IOException>(() => Dial(bound.LocalEndPoint!, settings));
+
+            string text = "nothing is listening on this address, which is the default because no URL was given; set TICKETING_URL or start a server";
+            Assert.That(failure!.Message == text, Is.EqualTo(isDefault), failure.Message);
+        }
+
+        [Test]
+        public void AServerThatClosesBeforeItsHelloHasSentNothing()
+        {
+            using var listener = new TcpListener(IPAddress.Loopback, 0);
+            listener.Start();
+            Releaser.IgnoreFailure(OwnThread.Run("test", () => listener.AcceptSocket().Dispose()));
+
+            var settings = new Settings(new BrokerOptions(listener.LocalEndpoint.ToString()!));
+            Assert.That(Assert.Throws<IOException>(() => Dial(listener.LocalEndpoint, settings))!.Message, Is.EqualTo(Reasons.Silent));
+        }
+
+        [TestCase(Identity.ClusterMode, "this is a node of a cluster; use the cluster's URL, with all its nodes and its fingerprint")]
+        [TestCase(Identity.SingleMode, "this is a single server; use its address alone, without a fingerprint")]
+        public void AHelloOfTheOtherModeSaysWhatTheServerIs(byte mode, string expected)
+        {
+            byte[] hello = Encoding.ASCII.GetBytes($"TCKCLI3\0\0\u0003{(char)mode}".PadRight(Handshake.HelloSize, '\0'));
+            Identity other = mode == Identity.ClusterMode ? Identity.Single() : Identity.Member(3, new byte[32]);
+            Assert.That(Assert.Throws<ProtocolFault>(() => Handshake.Prove(hello, other, Array.Empty<byte>()))!.Message, Is.EqualTo(expected));
+        }
+
+        [Test]
+        public void InsufficientLeaseBlamesTheLeaseOnlyWithABudget()
+        {
+            Broker broker = ConfirmingRenewals(0);
+            string Failure(AcquireOptions times) => Assert.ThrowsAsync<InsufficientLeaseException>(() => broker.AcquireAsync("k", times))!.Message;
+
+            Assert.That(
+                Failure(Brief.WithHoldMax(TimeSpan.FromMinutes(1))),
+                Is.EqualTo("the lease ran out before this process could use the lock, as after a pause; retry the call"));
+
+            TimeSpan lease = TimeSpan.FromSeconds(4);
+            Assert.That(
+                Failure(new AcquireOptions(TimeSpan.FromSeconds(20), lease, budget: lease - TimeSpan.FromTicks(1))),
+                Is.EqualTo("the lock was granted with too little lease left and is being released; ask for a longer lease"));
+        }
+
+        [TestCase(0, 0, "the lease of 4 s" + Overrun + "ask for a longer lease")]
+        [TestCase(5, int.MaxValue, "the long hold of 5 s" + Overrun + "raise holdMax")]
+        [TestCase(60, 1, "the long hold" + Overrun + "a renewal failed or came too late, so look for the key in the server's log")]
+        public async Task LeaseEndedSaysHowTheLockEnded(int holdSeconds, int renewalCount, string expected)
+        {
+            AcquireOptions times = holdSeconds == 0 ? Brief : Brief.WithHoldMax(TimeSpan.FromSeconds(holdSeconds));
+            Task call = ConfirmingRenewals(renewalCount)
+                .WithLockAsync("k", times, ticket => Task.WhenAny(Task.Delay(Timeout.Infinite, ticket.LeaseEnd)));
+
+            await Task.WhenAny(call);
+
+            Assert.That(call.Exception?.InnerException, Is.TypeOf<LeaseEndedException>().With.Message.EqualTo(expected));
+        }
+
+        private static Link Dial(EndPoint target, Settings settings)
+        {
+            var lookup = new NameLookup("127.0.0.1", Dns.GetHostAddresses, Limits.Lookup);
+            return new Dialer(Endpoint.Parse(target.ToString()!), settings, lookup, slot => { }).Dial(CancellationToken.None);
+        }
+
+        /// <summary>Connects to a server that confirms the first renewals, and answers later ones with "not held".</summary>
+        private Broker ConfirmingRenewals(int count)
+        {
+            int seen = 0;
+            Action<Received> grant = ScriptedServer.GrantAll();
+            ScriptedServer server = Serve(request =>
+            {
+                if (request.Op == 'G' && Interlocked.Increment(ref seen) > count)
+                {
+                    request.Peer.Reply('N', request.RequestId);
+                }
+                else
+                {
+                    grant(request);
+                }
+            });
+            return Connect(server.Address);
+        }
+    }
+}
