@@ -9,12 +9,10 @@ using NUnit.Framework;
 
 namespace Ticketing.Tests
 {
-    /// <summary>Runs the README's retry loop with work that takes a second, busy lock.</summary>
+    /// <summary>Runs the README's programs with work that goes wrong.</summary>
     [TestFixture]
     public sealed class ReadmeTests : BrokerFixture
     {
-        private const string Work = "Console.WriteLine(\"charged\"); await broker.AcquireAsync(\"busy\", times);";
-
         /// <summary>Runs the example's Main, because an unhandled exception would dump core.</summary>
         private const string Caller = @"
             class Caller
@@ -22,7 +20,7 @@ namespace Ticketing.Tests
                 static async Task Main()
                 {
                     try { await Program.Run(); }
-                    catch (LockTimeoutException error) { Console.WriteLine(""failed: "" + error.Message); }
+                    catch (TicketingException error) { Console.WriteLine(""failed: "" + error.Message); }
                 }
             }";
 
@@ -30,12 +28,20 @@ namespace Ticketing.Tests
         private static readonly string Client = Path.Combine(VectorTests.Folder(), "..", "clients", "csharp");
 
         [Test]
+        public async Task TheFirstProgramReportsWorkThatOutlastsItsLease()
+        {
+            string program = Example("Program.cs", "await Task.Delay(ticket.Remaining + TimeSpan.FromSeconds(0.1));")
+                .Replace("lease: TimeSpan.FromSeconds(30)", "lease: TimeSpan.FromSeconds(5)");
+
+            string output = await Run(program + Caller, Serve(ScriptedServer.GrantAll()));
+
+            Assert.That(output, Does.Contain("failed: the lease of 5 s ended before the work did"));
+        }
+
+        [Test]
         public async Task TheLoopRetriesTheAcquireButNotTheWork()
         {
-            string readme = File.ReadAllText(Path.Combine(Client, "README.md"));
-            string example = Regex.Match(readme, "<!-- run: Retry.cs: .*?```csharp(.*?)```", RegexOptions.Singleline).Groups[1].Value;
-            string program = Regex.Replace(example, "Console.WriteLine.*holding .*", Work)
-                .Replace("static async Task Main", "internal static async Task Run");
+            string program = Example("Retry.cs", "Console.WriteLine(\"charged\"); await broker.AcquireAsync(\"busy\", times);");
 
             int acquires = 0;
             Action<Received> grant = ScriptedServer.GrantAll();
@@ -54,7 +60,15 @@ namespace Ticketing.Tests
             string output = await Run(program + Caller, server);
 
             Assert.That(output.Split('\n').Count(line => line == "charged"), Is.EqualTo(1), output);
-            Assert.That(output, Does.Match("failed: .*\"busy\""));
+            Assert.That(output, Does.Match("failed: timed out .*\"busy\""));
+        }
+
+        /// <summary>Returns the README's program with that file name, with the work in place of the line that it prints.</summary>
+        private static string Example(string name, string work)
+        {
+            string readme = File.ReadAllText(Path.Combine(Client, "README.md"));
+            string example = Regex.Match(readme, $"<!-- run[^:]*: {name}: .*?```csharp(.*?)```", RegexOptions.Singleline).Groups[1].Value;
+            return Regex.Replace(example, "Console.WriteLine.*holding .*", work).Replace("static async Task Main", "internal static async Task Run");
         }
 
         private static async Task<string> Run(string program, ScriptedServer server)
