@@ -81,7 +81,7 @@ func TestSentinelsStateTheFactAndOneStep(t *testing.T) {
 
 func TestInsufficientLeaseOnlyBlamesABudgetThatWasSet(t *testing.T) {
 	for budget, want := range map[time.Duration]string{
-		0:           "the lease ran out before this process could use the lock, as after a pause; retry the call",
+		0:           "the lease ran out before this process could use the lock, as after a pause; retry, with a longer lease if this recurs",
 		time.Second: "the lock was granted with too little lease left and is being released; ask for a longer lease (0s left, 1s needed)",
 	} {
 		err := terms{budget: budget}.checkTimeLeft(0)

@@ -18,7 +18,7 @@ func (s *settings) explainDial(err error) error {
 	isRefused := errors.Is(err, syscall.ECONNREFUSED) || errors.Is(err, errnoRefusedWindows)
 	if isRefused && s.isAddressDefault {
 		return reword(err, "nothing is listening on this address, which is the default because no URL was given; "+
-			"set TICKETING_URL or start a server")
+			"set TICKETING_URL to your server's URL")
 	}
 	return fmt.Errorf("%w; check the address, and that the server is running", err)
 }

@@ -87,7 +87,7 @@ func TestMissingHelloIsTheOnlyCauseAfterTheServerHangsUp(t *testing.T) {
 
 func TestOnlyARefusalAtTheDefaultAddressBlamesTheMissingURL(t *testing.T) {
 	const defaultText = "nothing is listening on this address, which is the default because no URL was given; " +
-		"set TICKETING_URL or start a server"
+		"set TICKETING_URL to your server's URL"
 
 	for _, c := range []struct {
 		variables map[string]string

@@ -138,7 +138,7 @@ func TestWrongCAIsRefused(t *testing.T) {
 
 func TestSystemRootsRefuseAPrivateCA(t *testing.T) {
 	err := refuses(t, newAuthority(t), &tls.Config{})
-	expectCause(t, err, "is from a CA that this client doesn't trust; add ?ca=PATH to the URL (x509: ")
+	expectCause(t, err, "is from a CA that this client doesn't trust; add the parameter ca=PATH to the URL (x509: ")
 	var unknown x509.UnknownAuthorityError
 	if !errors.As(err, &unknown) {
 		t.Fatal(err)

@@ -32,7 +32,7 @@ const char *failure_of_errno(int error) {
 const char *failure_of_dial(const endpoint *endpoint, const char *reason) {
     if (endpoint->is_default && strcmp(reason, CONNECTION_REFUSED) == 0) {
         return "nothing is listening on this address, which is the default because no URL was given; "
-               "set TICKETING_URL or start a server";
+               "set TICKETING_URL to your server's URL";
     }
     return reason;
 }

@@ -142,7 +142,7 @@ static void only_the_default_address_blames_the_missing_url(void **state) {
     unsetenv("TICKETING_URL");
     unsetenv("TICKETING_ADDRESSES");
     assert_refusal_of_environment("nothing is listening on this address, which is the default because no URL was "
-                                  "given; set TICKETING_URL or start a server");
+                                  "given; set TICKETING_URL to your server's URL");
 
     setenv("TICKETING_URL", "ticketing://127.0.0.1", 1);
     assert_refusal_of_environment("connection refused; check that the server is running");
@@ -233,7 +233,7 @@ static void an_unknown_ca_names_the_parameter(void **state) {
     assert_non_null(other);
 
     const char *url = ticketing_test_server_url(server);
-    assert_untrusted(url, "", "is from a CA that this client doesn't trust; add ?ca=PATH to the URL (");
+    assert_untrusted(url, "", "is from a CA that this client doesn't trust; add the parameter ca=PATH to the URL (");
     assert_untrusted(url, strchr(ticketing_test_server_url(other), '?'),
                      "is from a CA that this client doesn't trust; check the file that ca= names (");
 

@@ -443,8 +443,8 @@ TEST_F(BrokerTest, InsufficientLeaseOnlyBlamesABudgetThatWasSet) {
         return "no error";
     };
 
-    EXPECT_EQ(message(seconds(0)),
-              "the lease ran out before this process could use the lock, as after a pause; retry the call");
+    EXPECT_EQ(message(seconds(0)), "the lease ran out before this process could use the lock, as after a pause; "
+                                   "retry, with a longer lease if this recurs");
     EXPECT_EQ(message(seconds(1)),
               "the lock was granted with too little lease left and is being released; ask for a longer lease");
 }

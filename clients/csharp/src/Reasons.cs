@@ -9,7 +9,7 @@ namespace Ticketing
             + "or else check the port, and any proxy or service mesh that waits for the client's first byte";
 
         internal const string NobodyAtDefault =
-            "nothing is listening on this address, which is the default because no URL was given; set TICKETING_URL or start a server";
+            "nothing is listening on this address, which is the default because no URL was given; set TICKETING_URL to your server's URL";
 
         /// <summary>Explains a refused handshake. The server doesn't say whether the token or the fingerprint was wrong.</summary>
         internal static string Refusal(Settings settings)

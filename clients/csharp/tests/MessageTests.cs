@@ -54,7 +54,7 @@ namespace Ticketing.Tests
             bound.Bind(new IPEndPoint(IPAddress.Loopback, 0));
             var failure = Assert.Throws<IOException>(() => Dial(bound.LocalEndPoint!, settings));
 
-            string text = "nothing is listening on this address, which is the default because no URL was given; set TICKETING_URL or start a server";
+            string text = "nothing is listening on this address, which is the default because no URL was given; set TICKETING_URL to your server's URL";
             Assert.That(failure!.Message == text, Is.EqualTo(isDefault), failure.Message);
         }
 
@@ -86,7 +86,7 @@ namespace Ticketing.Tests
 
             Assert.That(
                 Failure(Brief.WithHoldMax(TimeSpan.FromMinutes(1))),
-                Is.EqualTo("the lease ran out before this process could use the lock, as after a pause; retry the call"));
+                Is.EqualTo("the lease ran out before this process could use the lock, as after a pause; retry, with a longer lease if this recurs"));
 
             TimeSpan lease = TimeSpan.FromSeconds(4);
             Assert.That(

@@ -58,7 +58,7 @@ namespace Ticketing.Tests
         public async Task AnotherAuthorityIsRefused()
         {
             Assert.That(await Attempt(TlsOptions.CaFile(Pem("other"))), Does.StartWith("NotConnected").And.EndsWith(UnknownCa + "check the file that ca= names"));
-            Assert.That(await Attempt(TlsOptions.SystemRoots()), Does.StartWith("NotConnected").And.EndsWith(UnknownCa + "add ?ca=PATH to the URL"));
+            Assert.That(await Attempt(TlsOptions.SystemRoots()), Does.StartWith("NotConnected").And.EndsWith(UnknownCa + "add the parameter ca=PATH to the URL"));
         }
 
         [Test]

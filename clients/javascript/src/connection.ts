@@ -255,7 +255,7 @@ export class Connection {
 
     const message = error instanceof Error ? error.message : String(error);
     if (this.#config.isDefaultAddress && message.includes("ECONNREFUSED")) {
-      return `nothing is listening on ${this.address}, which is the default because no URL was given; set TICKETING_URL or start a server`;
+      return `nothing is listening on ${this.address}, which is the default because no URL was given; set TICKETING_URL to your server's URL`;
     }
     return `${message}; check the address, the server and the TLS settings`;
   }

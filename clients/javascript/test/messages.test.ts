@@ -97,7 +97,7 @@ test("a refused connection says so if its address is only the default", async ()
   assert.equal(
     await failureIn({}),
     "NotConnectedError: no server could be reached: nothing is listening on ADDRESS, which is the default because no URL was given; " +
-      "set TICKETING_URL or start a server",
+      "set TICKETING_URL to your server's URL",
   );
   for (const environment of [{ TICKETING_URL: "ticketing://127.0.0.1" }, { TICKETING_ADDRESSES: "127.0.0.1" }]) {
     assert.match(await failureIn(environment), /reached: connect ECONNREFUSED ADDRESS; check the address/);
@@ -115,7 +115,10 @@ test("a wait from 1,000 up is taken for milliseconds, but waitMax accepts it", a
 });
 
 for (const [budget, message] of [
-  [undefined, "the lease ran out before this process could use the lock, as after a pause; retry the call"],
+  [
+    undefined,
+    "the lease ran out before this process could use the lock, as after a pause; " + "retry, with a longer lease if this recurs",
+  ],
   [0.5, "the lock was granted with too little lease left and is being released; ask for a longer lease"],
 ] as const) {
   test(`a grant that is read after its lease, with a budget of ${budget}`, async () => {

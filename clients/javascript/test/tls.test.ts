@@ -102,7 +102,10 @@ test("the reason for a refused certificate has the remedy", async () => {
   const { address } = await serve({ tls: { cert, key } });
   const reasonFor = (tls: TlsOptions): Promise<string> =>
     new Promise((resolve) => connect(address, { tls, listener: { disconnected: ({ reason }) => resolve(reason) } }));
-  assert.match(await reasonFor({}), /^[^;]* is from a CA that this client doesn't trust; add \?ca=PATH to the URL \(.+\)$/);
+  assert.match(
+    await reasonFor({}),
+    /^[^;]* is from a CA that this client doesn't trust; add the parameter ca=PATH to the URL \(.+\)$/,
+  );
   assert.match(await reasonFor({ ca: otherCa }), /^[^;]* doesn't trust; check the file that ca= names \(.+\)$/);
   assert.match(
     await reasonFor({ ca, serverName: "elsewhere.test" }),

@@ -57,7 +57,11 @@ def test_a_refused_handshake(token: str | None, is_cluster: bool, beginning: str
 
 @pytest.mark.parametrize("hold_max", [None, 60])
 @pytest.mark.parametrize(
-    ("budget", "end"), [(0, "as after a pause; retry the call"), (1, "ask for a longer lease")]
+    ("budget", "end"),
+    [
+        (0, "as after a pause; retry, with a longer lease if this recurs"),
+        (1, "ask for a longer lease"),
+    ],
 )
 def test_a_grant_that_comes_too_late(hold_max: int | None, budget: int, end: str) -> None:
     world = World().up()

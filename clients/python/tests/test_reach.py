@@ -155,7 +155,7 @@ def test_a_refused_connection_says_if_its_address_is_the_default(
         with pytest.raises(ticketing.NotConnectedError) as failure:
             blocking_ready() if blocking else asyncio.run(ready())
 
-    default = "the default because no URL was given; set TICKETING_URL or start a server"
+    default = "the default because no URL was given; set TICKETING_URL to your server's URL"
     assert (default in str(failure.value)) == (variable is None)
 
 

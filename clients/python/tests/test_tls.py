@@ -73,7 +73,7 @@ def test_a_wrong_ca_is_refused(own: Authority, other: Authority) -> None:
 
 
 def test_the_system_does_not_trust_a_private_ca(own: Authority) -> None:
-    refuses(own, r"doesn't trust; add \?ca=PATH to the URL.*verify failed", ssl=True)
+    refuses(own, r"doesn't trust; add the parameter ca=PATH to the URL.*verify failed", ssl=True)
 
 
 def test_an_expired_ca_asks_for_a_restart(own: Authority) -> None:

@@ -86,7 +86,8 @@ class MessagesTest < Minitest::Test
 
   def test_a_refused_connection_says_if_its_address_is_the_default
     assert_equal "no server could be reached: 127.0.0.1:5225: nothing is listening on this address, which " \
-                 "is the default because no URL was given; set TICKETING_URL or start a server", refused({})
+                 "is the default because no URL was given; set TICKETING_URL to your server's URL",
+                 refused({})
     assert_includes refused({ "TICKETING_URL" => "ticketing://127.0.0.1:5225" }), "Connection refused"
     assert_includes refused({ "TICKETING_ADDRESSES" => "127.0.0.1:5225" }), "Connection refused"
   end
@@ -106,7 +107,7 @@ class MessagesTest < Minitest::Test
   def test_a_grant_that_comes_too_late
     [nil, 60].each do |hold_max|
       assert_equal "the lease ran out before this process could use the lock, as after a pause; " \
-                   "retry the call", late_grant(0, hold_max)
+                   "retry, with a longer lease if this recurs", late_grant(0, hold_max)
       assert_match(/\Athe lock was granted with too little lease left/, late_grant(1, hold_max))
     end
   end

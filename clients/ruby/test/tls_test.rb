@@ -85,7 +85,7 @@ class TlsTest < Minitest::Test
   end
 
   def test_a_private_ca_is_not_a_system_root
-    refuses(/doesn't trust; add \?ca=PATH to the URL.*certificate verify failed/, tls: true)
+    refuses(/doesn't trust; add the parameter ca=PATH to the URL.*certificate verify failed/, tls: true)
   end
 
   def test_a_wrong_host_name_is_refused

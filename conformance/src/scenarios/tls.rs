@@ -128,7 +128,7 @@ async fn run(
 
     let says: &[&str] = match case.trust {
         Trust::OtherAuthority => &[UNKNOWN_CA, "check the file that ca= names"],
-        Trust::System => &[UNKNOWN_CA, "add ?ca=PATH to the URL"],
+        Trust::System => &[UNKNOWN_CA, "add the parameter ca=PATH to the URL"],
         Trust::Authority | Trust::All => &[],
     };
     judge(server, acceptor, &broker, case.accepted, says).await

@@ -12,7 +12,7 @@ use tokio::sync::oneshot;
 use tokio::time::{sleep_until, timeout};
 
 const NOTHING_AT_DEFAULT: &str = "nothing is listening on this address, which is the default \
-    because no URL was given; set TICKETING_URL or start a server";
+    because no URL was given; set TICKETING_URL to your server's URL";
 
 type Found = io::Result<Vec<SocketAddr>>;
 

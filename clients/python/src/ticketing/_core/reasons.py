@@ -42,7 +42,7 @@ def connect_failure(error: Exception, settings: Settings) -> str:
     if isinstance(error, ConnectionRefusedError) and settings.has_default_address:
         return (
             "nothing is listening on this address, which is the default because no URL was given; "
-            "set TICKETING_URL or start a server"
+            "set TICKETING_URL to your server's URL"
         )
 
     remedy = "check the address, the server and the TLS settings"
@@ -68,7 +68,7 @@ def _refused_certificate(error: ssl.SSLCertVerificationError, settings: Settings
         remedy = (
             "check the file that ca= names, or the ssl argument"
             if settings.has_own_cas
-            else "add ?ca=PATH to the URL, or pass ssl=PATH if you don't use a URL"
+            else "add the parameter ca=PATH to the URL, or pass ssl=PATH if you don't use a URL"
         )
         return (
             f"the server's certificate is from a CA that this client doesn't trust; {remedy} "

@@ -11,7 +11,7 @@ module Ticketing
                    "has TLS, or else check the port, and any proxy or service mesh that waits for the " \
                    "client's first byte"
     NO_DEFAULT_SERVER = "nothing is listening on this address, which is the default because no URL was " \
-                        "given; set TICKETING_URL or start a server"
+                        "given; set TICKETING_URL to your server's URL"
     LOOKING_UP = "the name is still being looked up; check the resolver"
     CONNECTING = "the wait ended while the connection was still being made; wait longer, or check the network"
     NO_VERDICT = "the server closed the connection without a result; it has reached its connection limit " \
@@ -21,7 +21,7 @@ module Ticketing
     NO_HANDSHAKE = "no handshake within 10 s; check that both sides use TLS or neither"
     SILENT = "the server stopped answering; check that it is running and reachable"
     WRONG_NAME = "the server's certificate is for a different name, so pass that name as server_name"
-    ADD_CA = "add ?ca=PATH to the URL, or pass tls: PATH if you don't use a URL"
+    ADD_CA = "add the parameter ca=PATH to the URL, or pass tls: PATH if you don't use a URL"
     CHECK_CA = "check the file that ca= names, or the tls: argument"
 
     NO_TOKEN = "the server needs a token, and none was given; put it in the URL, as in ticketing://TOKEN@HOST"

@@ -28,7 +28,7 @@ final class CertificateAdvice {
             }
             if (isUnknownCa(cause)) {
                 return "the server's certificate is from a CA that this client doesn't trust; "
-                        + (tls.hasCaFile() ? "check the file that ca= names" : "add ?ca=PATH to the URL");
+                        + (tls.hasCaFile() ? "check the file that ca= names" : "add the parameter ca=PATH to the URL");
             }
         }
 

@@ -32,7 +32,7 @@ final class Reasons {
         }
         if (failure instanceof ConnectException && options.hasDefaultAddress()) {
             return "nothing is listening on this address, which is the default because no URL was given; "
-                    + "set TICKETING_URL or start a server";
+                    + "set TICKETING_URL to your server's URL";
         }
 
         String advice = CertificateAdvice.of(failure, options.tls());

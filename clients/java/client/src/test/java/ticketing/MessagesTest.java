@@ -65,7 +65,7 @@ class MessagesTest {
 
         assertEquals(
                 "nothing is listening on this address, which is the default because no URL was given; "
-                        + "set TICKETING_URL or start a server",
+                        + "set TICKETING_URL to your server's URL",
                 Reasons.of(refused, BrokerOptions.fromEnv(Map.of())));
         for (BrokerOptions given : List.of(
                 BrokerOptions.single("127.0.0.1"),
@@ -124,7 +124,8 @@ class MessagesTest {
         try (ScriptedServer server = ScriptedServer.single(confirmingRenewals(0));
                 Broker broker = Broker.connect(BrokerOptions.single(server.address()))) {
             assertEquals(
-                    "the lease ran out before this process could use the lock, as after a pause; retry the call",
+                    "the lease ran out before this process could use the lock, as after a pause; "
+                            + "retry, with a longer lease if this recurs",
                     assertThrows(TicketingException.InsufficientLease.class, () -> broker.acquire("k", hold))
                             .getMessage());
 

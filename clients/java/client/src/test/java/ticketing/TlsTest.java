@@ -141,7 +141,8 @@ class TlsTest {
     @ValueSource(strings = {"TLSv1.2", "TLSv1.3"})
     void anotherAuthorityIsRefused(String version) throws Exception {
         assertRemedy(UNKNOWN_CA + "check the file that ca= names (PKIX", attempt(authority("other"), version));
-        assertRemedy(UNKNOWN_CA + "add ?ca=PATH to the URL (PKIX", attempt(TlsOptions.systemRoots(), version));
+        assertRemedy(
+                UNKNOWN_CA + "add the parameter ca=PATH to the URL (PKIX", attempt(TlsOptions.systemRoots(), version));
     }
 
     @Test
