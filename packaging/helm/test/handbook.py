@@ -37,7 +37,7 @@ SETTINGS, UPGRADE = blocks("Upgrade")
 (REPLACE_PODS,) = re.findall("no pod is ready.*?`(.*?)`", section("When something fails"))
 (DELETE_VOLUMES,) = re.findall("`(kubectl delete .*?)`", section("A new identity"))
 (START_WITH_WAIT,) = re.findall(
-    "`(helm .*?)`", section("The server refuses to start", "restarts.md")
+    "`(helm .*?)`", section("The server refuses to start", "runbooks.md")
 )
 GROWING = blocks("With the Helm chart", "growing.md")
 MOVING = blocks("With the Helm chart", "moving.md")
