@@ -13,11 +13,37 @@ pub(super) fn error_codes() -> String {
             "ARSG" => "all".to_owned(),
             opcodes => opcodes.chars().map(|c| format!("`{c}`")).collect::<Vec<_>>().join(" "),
         };
-        let (number, name, text) = (*code as u8, code.name(), code.text());
-        writeln!(table, "| {number} | {name} | {answers} | {text} |")
+        let (number, name, causes) = (*code as u8, code.name(), causes(*code));
+        writeln!(table, "| {number} | {name} | {answers} | {causes} |")
             .expect("writing to a string succeeds");
     }
     table
+}
+
+/// Returns all reasons for which a server sends `code`. [`ErrorCode::text`] only has the main one,
+/// because it is part of error messages.
+const fn causes(code: ErrorCode) -> &'static str {
+    match code {
+        ErrorCode::BadKey => {
+            "a key is invalid or outside the client's [rights](applications.md), or a \
+             [renewal](#renew-a-lease) is not allowed. It is also the normal answer to a queue \
+             position hint and to a client name"
+        }
+        ErrorCode::BadLease => "the lease is out of range",
+        ErrorCode::NotActive => {
+            "the server is starting, joining, stopping, handing over, waiting for old leases, or \
+             unable to record the request. An acquire also gets this code during a drain, or if \
+             its [client is silent](#silent-waiters)"
+        }
+        ErrorCode::NoLeader => {
+            "the node knows no leader, as during an election or without a majority"
+        }
+        ErrorCode::BadKeySet => "a set does not have 2 to 16 keys in strictly ascending order",
+        ErrorCode::GroupMismatch => {
+            "the token is current, but the release does not list exactly the keys of its grant"
+        }
+        ErrorCode::BadToken => "the token is 0",
+    }
 }
 
 /// Returns the table of the protocol's limits.
@@ -35,14 +61,6 @@ pub(super) fn limits() -> String {
         row("client token", "bytes", TOKEN_SIZE_BYTES_MIN, TOKEN_SIZE_BYTES_MAX),
         row("client tokens in one token file", "tokens", 1, TOKEN_COUNT_MAX),
         row("slot", "number", 0, SLOT_MAX.into()),
-        row("body of `A`", "bytes", ACQUIRE_FIXED_SIZE_BYTES, ACQUIRE_BODY_SIZE_BYTES_MAX),
-        row("body of `R`", "bytes", RELEASE_FIXED_SIZE_BYTES, RELEASE_BODY_SIZE_BYTES_MAX),
-        row("body of `S`", "bytes", ACQUIRE_SET_FIXED_SIZE_BYTES, {
-            ACQUIRE_SET_BODY_SIZE_BYTES_MAX
-        }),
-        row("body of `G`", "bytes", RELEASE_SET_FIXED_SIZE_BYTES, {
-            RELEASE_SET_BODY_SIZE_BYTES_MAX
-        }),
         exact("header of a frame", HEAD_SIZE_BYTES),
         exact("hello", HELLO_SIZE_BYTES),
         exact("nonce", NONCE_SIZE_BYTES),
