@@ -55,7 +55,7 @@ impl Ask {
 
         Some(match (request.op(), request.withdraws(), body) {
             _ if request.is_probe(own) => Self::Probe,
-            _ if request.as_note().is_some() => Self::Other("note"),
+            _ if request.as_hint().is_some() => Self::Other("note"),
             _ if request.as_client_name().is_some() => Self::Other("name"),
             (_, Some((target, nonce)), _) => Self::Withdrawal { target, nonce },
             ('A', _, [wait, lease, key @ ..]) => {

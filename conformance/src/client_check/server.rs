@@ -62,7 +62,7 @@ impl Server {
             }
             Kind::Proof { .. } => "sends a wrong proof, which the server refuses".into(),
             Kind::Frame(bytes) => {
-                let request = Request { conn, slot: self.links[conn].slot, bytes, at, note: None };
+                let request = Request { conn, slot: self.links[conn].slot, bytes, at, hint: None };
                 self.receive(&request)
             }
             Kind::Closed(error) => match (self.links[conn].output.take(), error) {

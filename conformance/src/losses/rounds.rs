@@ -1,5 +1,5 @@
 //! What a proxy does to let a long wait of days pass in seconds: it shortens the rounds, and makes
-//! the notes older.
+//! the hints older.
 
 use crate::mock::frame::{HEAD_SIZE_BYTES, HELLO_SIZE_BYTES, ID_END, PROOF_SIZE_BYTES};
 use std::io;

@@ -4,8 +4,8 @@ use crate::clock;
 use crate::failure::{Check, fail, hex, same, same_bytes};
 use crate::limits::{SPLIT_PAUSE, STEP_LIMIT};
 use crate::mock::frame::{
-    HEAD_SIZE_BYTES, Identity, NAME_REQUEST_ID, NAME_SIZE_BYTES_MAX, NAME_TOKEN, Note,
-    PROOF_SIZE_BYTES, Request,
+    HEAD_SIZE_BYTES, Identity, NAME_REQUEST_ID, NAME_SIZE_BYTES_MAX, NAME_TOKEN, PROOF_SIZE_BYTES,
+    QueueHint, Request,
 };
 use ring::rand::{SecureRandom, SystemRandom};
 use socket2::SockRef;
@@ -35,8 +35,8 @@ pub(crate) struct Conn {
     pub(crate) next_id: u64,
     /// The name that the client has sent.
     pub(crate) client_name: Option<String>,
-    /// The last request, if it was a note.
-    note: Option<Note>,
+    /// The last request, if it was a queue position hint.
+    hint: Option<QueueHint>,
     /// Set while the verdict is delayed.
     late_verdict: Option<Pin<Box<Sleep>>>,
 }
@@ -83,7 +83,7 @@ impl Conn {
             buffer: Vec::new(),
             next_id: 1,
             client_name: None,
-            note: None,
+            hint: None,
             late_verdict: None,
         }
     }
@@ -250,7 +250,7 @@ impl Conn {
         }
     }
 
-    /// Takes a complete request from the buffer and checks its opcode, its id, and a note or name.
+    /// Takes a complete request from the buffer and checks its opcode, its id, and a hint or name.
     fn parse(&mut self, conn: usize) -> Check<Option<Request>> {
         let Some(op) = self.buffer.first() else {
             return Ok(None);
@@ -266,16 +266,16 @@ impl Conn {
             return Ok(None);
         }
         let bytes = self.buffer.drain(..size).collect();
-        let note = self.note.take();
-        let request = Request { conn, slot: self.slot, bytes, at: clock::now(), note };
+        let hint = self.hint.take();
+        let request = Request { conn, slot: self.slot, bytes, at: clock::now(), hint };
         same("request ids count up from 1 on each connection", self.next_id, request.id())?;
         self.next_id += 1;
-        if note.is_some() && !(matches!(request.op(), 'A' | 'S') && request.wait() > 0) {
-            return fail("an acquire with a wait above 0 after a note", request.describe());
+        if hint.is_some() && !(matches!(request.op(), 'A' | 'S') && request.wait() > 0) {
+            return fail("an acquire with a wait above 0 after a hint", request.describe());
         }
-        self.note = request.as_note();
-        if self.note.is_some_and(|note| !(1..=note.now).contains(&note.first)) {
-            return fail("a note with 0 < first <= now", request.describe());
+        self.hint = request.as_hint();
+        if self.hint.is_some_and(|hint| !(1..=hint.now).contains(&hint.first)) {
+            return fail("a hint with 0 < first <= now", request.describe());
         }
         if let Some(name) = request.as_client_name() {
             self.client_name = Some(checked_name(&request, name)?);

@@ -45,13 +45,13 @@ pub(crate) struct Request {
     pub(crate) bytes: Vec<u8>,
     /// When it was read.
     pub(crate) at: Instant,
-    /// The note that came directly before this acquire.
-    pub(crate) note: Option<Note>,
+    /// The queue position hint that came directly before this acquire.
+    pub(crate) hint: Option<QueueHint>,
 }
 
 /// Tells when a call first sent its acquire. Times are microseconds on the client's clock.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Note {
+pub(crate) struct QueueHint {
     pub(crate) first: u64,
     pub(crate) now: u64,
 }
@@ -155,11 +155,11 @@ impl Request {
         (self.bytes == withdrawal(self.id(), token, &nonce)).then_some((token, nonce))
     }
 
-    /// Returns the content of a note: an `R` whose key is a space and eight bytes.
-    pub(crate) fn as_note(&self) -> Option<Note> {
+    /// Returns the content of a queue position hint: an `R` whose key is a space and eight bytes.
+    pub(crate) fn as_hint(&self) -> Option<QueueHint> {
         let key = self.bytes.get(ID_END + 8..).filter(|_| self.op() == 'R')?;
         let now = key.strip_prefix(b" ")?.try_into().ok()?;
-        Some(Note { first: self.token(), now: u64::from_be_bytes(now) })
+        Some(QueueHint { first: self.token(), now: u64::from_be_bytes(now) })
     }
 
     /// Returns the client's name, if this is an `R` whose key begins with a line feed.
@@ -294,7 +294,7 @@ mod tests {
             bytes,
             b"R\0\x31\0\0\0\0\0\0\0\x04\0\0\0\0\0\0\0\x03\09a9b9c9d9e9fa0a1a2a3a4a5a6a7a8a9"
         );
-        let request = |bytes| Request { conn: 0, slot: 0, bytes, at: clock::now(), note: None };
+        let request = |bytes| Request { conn: 0, slot: 0, bytes, at: clock::now(), hint: None };
         assert_eq!(request(bytes.clone()).withdraws(), Some((3, nonce)));
         assert_eq!(request(bytes.to_ascii_uppercase()).withdraws(), None);
         assert_eq!(request(release(4, 3, b"a")).withdraws(), None);

@@ -30,9 +30,9 @@ pub(crate) struct MockServer {
     pub(crate) probes: Vec<Request>,
     /// The answer to probes. `None` if they are not answered.
     pub(crate) probe_answer: Option<char>,
-    /// The answer to notes. `None` if they are not answered. Notes are no events: each is part of
+    /// The answer to hints. `None` if they are not answered. Hints are no events: each is part of
     /// its acquire.
-    pub(crate) note_answer: Option<Answer>,
+    pub(crate) hint_answer: Option<Answer>,
     /// The answer to a client's name. `None` if it is not answered. Names are no events: each is
     /// kept with its connection.
     pub(crate) name_answer: Option<Answer>,
@@ -113,7 +113,7 @@ impl MockServer {
             conns: Vec::new(),
             probes: Vec::new(),
             probe_answer: None,
-            note_answer: Some(|id| answer_byte('E', id, 1)),
+            hint_answer: Some(|id| answer_byte('E', id, 1)),
             name_answer: Some(|id| answer_byte('E', id, 1)),
             heartbeat: None,
             given_up: 0,
@@ -241,7 +241,7 @@ impl MockServer {
         }
     }
 
-    /// Answers probes, notes and names. Returns any other request.
+    /// Answers probes, hints and names. Returns any other request.
     async fn answer_routine(&mut self, request: Request) -> Option<Request> {
         let (conn, id) = (request.conn, request.id());
         let mut bytes = self.heartbeat.map(leader).unwrap_or_default();
@@ -249,8 +249,8 @@ impl MockServer {
         if request.is_probe(&self.conns[conn].nonce) {
             bytes.extend(self.probe_answer.map(|op| answer(op, id)).unwrap_or_default());
             self.probes.push(request);
-        } else if request.as_note().is_some() {
-            bytes.extend(self.note_answer.map(|answer| answer(id)).unwrap_or_default());
+        } else if request.as_hint().is_some() {
+            bytes.extend(self.hint_answer.map(|answer| answer(id)).unwrap_or_default());
         } else if request.as_client_name().is_some() {
             bytes = self.name_answer.map(|answer| answer(id)).unwrap_or_default();
         } else {
@@ -451,7 +451,7 @@ impl MockServer {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::mock::frame::{Note, acquire, release};
+    use crate::mock::frame::{QueueHint, acquire, release};
     use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
     /// Connects a client that answers the hello with `proof`, or by default the valid one, and then
@@ -482,24 +482,24 @@ mod tests {
         assert_eq!((request.op(), request.id(), request.wait()), ('A', 1, 2));
     }
 
-    fn note(id: u64, first: u64, now: u64) -> Vec<u8> {
+    fn hint(id: u64, first: u64, now: u64) -> Vec<u8> {
         release(id, first, &[&b" "[..], &now.to_be_bytes()].concat())
     }
 
     #[tokio::test]
-    async fn a_note_is_part_of_its_acquire() {
-        let bytes = [note(1, 5, 9), acquire(2, 1, 3, b"k")].concat();
+    async fn a_hint_is_part_of_its_acquire() {
+        let bytes = [hint(1, 5, 9), acquire(2, 1, 3, b"k")].concat();
         let request = result_of(None, bytes).await.expect("a request");
-        assert_eq!((request.id(), request.note), (2, Some(Note { first: 5, now: 9 })));
+        assert_eq!((request.id(), request.hint), (2, Some(QueueHint { first: 5, now: 9 })));
     }
 
     #[tokio::test]
-    async fn a_wrong_or_misplaced_note_is_reported() {
+    async fn a_wrong_or_misplaced_hint_is_reported() {
         for (bytes, expected) in [
-            ([note(1, 0, 9), acquire(2, 1, 3, b"k")], "a note with"),
-            ([note(1, 10, 9), acquire(2, 1, 3, b"k")], "a note with"),
-            ([note(1, 5, 9), acquire(2, 0, 3, b"k")], "an acquire with"),
-            ([note(1, 5, 9), release(2, 1, b"k")], "an acquire with"),
+            ([hint(1, 0, 9), acquire(2, 1, 3, b"k")], "a hint with"),
+            ([hint(1, 10, 9), acquire(2, 1, 3, b"k")], "a hint with"),
+            ([hint(1, 5, 9), acquire(2, 0, 3, b"k")], "an acquire with"),
+            ([hint(1, 5, 9), release(2, 1, b"k")], "an acquire with"),
         ] {
             let failure = result_of(None, bytes.concat()).await.expect_err("wrong");
             assert!(failure.expected.starts_with(expected), "{failure}");

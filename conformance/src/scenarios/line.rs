@@ -6,7 +6,7 @@ use crate::driver::Pending;
 use crate::failure::{Check, fail, hex, same};
 use crate::limits::{EARLINESS_MAX, QUIET_TIME};
 use crate::mock::conn::Cut;
-use crate::mock::frame::{Answer, Identity, NO_SLOT, Note, Request, answer, answer_byte};
+use crate::mock::frame::{Answer, Identity, NO_SLOT, QueueHint, Request, answer, answer_byte};
 use crate::mock::server::MockServer;
 use crate::suite::scenario::{Broker, Group, Scenario, TestContext};
 use crate::suite::warm_up::{answer_withdrawal, probe};
@@ -31,7 +31,7 @@ enum Cause {
 pub(super) fn scenarios() -> Vec<Scenario> {
     let mut all = vec![
         Scenario::new(Group::Line, "note-of-set", |context| {
-            noted(context, true, Cause::Refused(NO_LEADER))
+            hinted(context, true, Cause::Refused(NO_LEADER))
         }),
         Scenario::new(Group::Line, "first-is-the-first-sending", first_sending),
         Scenario::new(Group::Line, "first-grows-with-each-call", first_grows),
@@ -52,7 +52,7 @@ pub(super) fn scenarios() -> Vec<Scenario> {
         ("I", Cause::LeadershipLost),
     ] {
         all.push(Scenario::new(Group::Line, format!("note-after-{name}"), move |context| {
-            noted(context, false, cause)
+            hinted(context, false, cause)
         }));
     }
     let answers: [(&str, Option<Answer>); 8] = [
@@ -79,21 +79,21 @@ pub(super) fn scenarios() -> Vec<Scenario> {
     all
 }
 
-pub(super) fn note_of(request: &Request) -> Check<Note> {
-    request.note.map_or_else(|| fail("a note before the acquire", request.describe()), Ok)
+pub(super) fn hint_of(request: &Request) -> Check<QueueHint> {
+    request.hint.map_or_else(|| fail("a hint before the acquire", request.describe()), Ok)
 }
 
-pub(super) fn without_note(request: &Request) -> Check {
-    request.note.map_or(Ok(()), |note| fail("no note", format!("{note:?}")))
+pub(super) fn without_hint(request: &Request) -> Check {
+    request.hint.map_or(Ok(()), |hint| fail("no hint", format!("{hint:?}")))
 }
 
-/// Checks that a note has the time between two sendings.
-fn check_age(note: Note, first: Moment, again: Moment) -> Check {
+/// Checks that a hint has the time between two sendings.
+fn check_age(hint: QueueHint, first: Moment, again: Moment) -> Check {
     let least = (again.earliest - first.latest).saturating_sub(EARLINESS_MAX);
     let most = again.latest - first.earliest + EARLINESS_MAX;
-    let age = Duration::from_micros(note.now - note.first);
+    let age = Duration::from_micros(hint.now - hint.first);
     if !(least..=most).contains(&age) {
-        return fail(format!("a note with {least:?} to {most:?} since first"), format!("{age:?}"));
+        return fail(format!("a hint with {least:?} to {most:?} since first"), format!("{age:?}"));
     }
     Ok(())
 }
@@ -111,24 +111,24 @@ async fn again(server: &mut MockServer, request: &Request, cause: Cause) -> Chec
     server.sent_again(request.conn, request.id()).await
 }
 
-/// Each later sending has a note with the same first time.
-async fn noted(context: TestContext, is_set: bool, cause: Cause) -> Check {
+/// Each later sending has a hint with the same first time.
+async fn hinted(context: TestContext, is_set: bool, cause: Cause) -> Check {
     let (mut server, broker) = context.single().await?;
     let mut call = match is_set {
         true => broker.acquire_set("61,62", WAIT_MS, 30),
         false => broker.acquire("61", WAIT_MS, 30),
     };
     let mut request = server.request().await?;
-    without_note(&request)?;
+    without_hint(&request)?;
     let sent = Moment { earliest: call.at, latest: request.at };
     let mut first = None;
     for _ in 0..2 {
         server.quiet_for(QUIET_TIME / 2).await?;
         let earliest = clock::now();
         request = again(&mut server, &request, cause).await?;
-        let note = note_of(&request)?;
-        same("first", *first.get_or_insert(note.first), note.first)?;
-        check_age(note, sent, Moment { earliest, latest: request.at })?;
+        let hint = hint_of(&request)?;
+        same("first", *first.get_or_insert(hint.first), hint.first)?;
+        check_age(hint, sent, Moment { earliest, latest: request.at })?;
     }
     server.reply_success(&request, TOKEN).await?;
     call.granted(TOKEN).await.map(drop)
@@ -142,10 +142,10 @@ async fn first_sending(context: TestContext) -> Check {
     let earliest = clock::now();
     server.pause(0, false);
     let request = server.request_of('A').await?;
-    without_note(&request)?;
+    without_hint(&request)?;
     let second = again(&mut server, &request, Cause::Refused(NO_LEADER)).await?;
     let sent = Moment { earliest, latest: request.at };
-    check_age(note_of(&second)?, sent, Moment { earliest: request.at, latest: second.at })
+    check_age(hint_of(&second)?, sent, Moment { earliest: request.at, latest: second.at })
 }
 
 async fn unconnected(context: &TestContext) -> Check<(MockServer, Broker)> {
@@ -160,7 +160,7 @@ fn start(broker: &Broker, number: usize) -> Pending {
 }
 
 /// Calls that were first sent in one write, and are sent again in reverse order, still have their
-/// order in their notes.
+/// order in their hints.
 async fn first_grows(context: TestContext) -> Check {
     let (mut server, broker) = context.lively("").await?;
     let _calls: Vec<_> = (0..CALL_COUNT).map(|number| start(&broker, number)).collect();
@@ -175,7 +175,7 @@ async fn first_grows(context: TestContext) -> Check {
         }
         for _ in part {
             let request = server.request_of('A').await?;
-            firsts.insert(request.key().to_vec(), note_of(&request)?.first);
+            firsts.insert(request.key().to_vec(), hint_of(&request)?.first);
         }
     }
     let firsts: Vec<_> = requests.iter().map(|request| firsts.get(request.key())).collect();
@@ -191,18 +191,18 @@ async fn wait_zero(context: TestContext) -> Check {
     let mut request = server.request_of('A').await?;
     for cause in [Cause::Refused(NO_LEADER), Cause::Cut] {
         request = again(&mut server, &request, cause).await?;
-        without_note(&request)?;
+        without_hint(&request)?;
     }
     Ok(())
 }
 
-/// Sends a call twice, the second time with a note, and lets it time out.
-pub(super) async fn noted_call(server: &mut MockServer, broker: &Broker) -> Check<Request> {
+/// Sends a call twice, the second time with a hint, and lets it time out.
+pub(super) async fn hinted_call(server: &mut MockServer, broker: &Broker) -> Check<Request> {
     let mut call = broker.acquire("62", WAIT_MS, 30);
     let first = server.request_of('A').await?;
-    without_note(&first)?;
+    without_hint(&first)?;
     let second = again(server, &first, Cause::Refused(NO_LEADER)).await?;
-    note_of(&second)?;
+    hint_of(&second)?;
     server.reply(second.conn, &answer('T', second.id())).await?;
     call.expect("error Timeout").await?;
     Ok(second)
@@ -210,8 +210,8 @@ pub(super) async fn noted_call(server: &mut MockServer, broker: &Broker) -> Chec
 
 async fn new_call(context: TestContext) -> Check {
     let (mut server, broker) = context.single().await?;
-    let earlier = note_of(&noted_call(&mut server, &broker).await?)?;
-    let later = note_of(&noted_call(&mut server, &broker).await?)?;
+    let earlier = hint_of(&hinted_call(&mut server, &broker).await?)?;
+    let later = hint_of(&hinted_call(&mut server, &broker).await?)?;
     if later.first < earlier.now {
         return fail(format!("a first time after {earlier:?}"), format!("{later:?}"));
     }
@@ -220,11 +220,11 @@ async fn new_call(context: TestContext) -> Check {
 
 async fn ignored(context: TestContext, reply: Option<Answer>) -> Check {
     let (mut server, broker) = context.single().await?;
-    server.note_answer = reply;
+    server.hint_answer = reply;
     let mut call = broker.acquire("61", WAIT_MS, 30);
     let first = server.request_of('A').await?;
     let second = again(&mut server, &first, Cause::Refused(NO_LEADER)).await?;
-    note_of(&second)?;
+    hint_of(&second)?;
     server.quiet().await?;
     server.none_closed()?;
     server.reply_success(&second, TOKEN).await?;
@@ -242,25 +242,25 @@ async fn one_connection(context: &TestContext) -> Check<(MockServer, Broker)> {
     Ok((server, broker))
 }
 
-/// A note skips the log, so that its answer may overtake an earlier grant.
+/// A hint skips the log, so that its answer may overtake an earlier grant.
 async fn no_proof(context: TestContext, reply: Option<Answer>) -> Check {
     let (mut server, broker) = one_connection(&context).await?;
     answer_withdrawal(&mut server, &broker, 'R').await?;
-    server.note_answer = reply;
+    server.hint_answer = reply;
     let mut call = broker.acquire("61", WAIT_MS, 30);
     let acquire = server.request_of('A').await?;
     server.quiet().await?;
     let _other = broker.acquire("62", WAIT_MS, 30);
     let other = server.request_of('A').await?;
-    note_of(&again(&mut server, &other, Cause::Refused(NO_LEADER)).await?)?;
+    hint_of(&again(&mut server, &other, Cause::Refused(NO_LEADER)).await?)?;
     lease::grant_counts_from_sending(&mut server, &mut call, &acquire).await
 }
 
-/// `R` to a note does not show that the server keeps the order of its decisions.
+/// `R` to a hint does not show that the server keeps the order of its decisions.
 async fn no_withdrawal(context: TestContext) -> Check {
     let (mut server, broker) = one_connection(&context).await?;
-    server.note_answer = Some(|id| answer('R', id));
-    noted_call(&mut server, &broker).await?;
+    server.hint_answer = Some(|id| answer('R', id));
+    hinted_call(&mut server, &broker).await?;
     let mut call = broker.acquire("63", WAIT_MS, 30);
     let acquire = server.request_of('A').await?;
     server.quiet().await?;

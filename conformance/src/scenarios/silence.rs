@@ -21,7 +21,9 @@ pub(super) fn scenarios() -> Vec<Scenario> {
     let group = Group::Silence;
     vec![
         Scenario::new(group, "after-release", |context| after_release(context, Before::Nothing)),
-        Scenario::new(group, "after-N-to-note", |context| after_release(context, Before::Note)),
+        Scenario::new(group, "after-N-to-note", |context| {
+            after_release(context, Before::QueueHint)
+        }),
         Scenario::new(group, "after-N-to-name", |context| after_release(context, Before::Name)),
         Scenario::new(group, "after-N-then-R", |context| after_release(context, Before::Upgrade)),
         Scenario::new(group, "after-withdrawal", after_withdrawal),
@@ -67,8 +69,8 @@ pub(super) fn scenarios() -> Vec<Scenario> {
 #[derive(Clone, Copy)]
 enum Before {
     Nothing,
-    /// `N` to a note, which says nothing about withdrawals.
-    Note,
+    /// `N` to a hint, which says nothing about withdrawals.
+    QueueHint,
     /// `N` to the client's name, which says nothing about them either.
     Name,
     /// `N` to a withdrawal, and `R` to the last one.
@@ -96,9 +98,9 @@ async fn after_release(context: TestContext, before: Before) -> Check {
     let broker = context.connected_to(&mut server, "").await?;
     match before {
         Before::Nothing | Before::Name => {}
-        Before::Note => {
-            server.note_answer = Some(|id| answer('N', id));
-            line::noted_call(&mut server, &broker).await?;
+        Before::QueueHint => {
+            server.hint_answer = Some(|id| answer('N', id));
+            line::hinted_call(&mut server, &broker).await?;
         }
         Before::Upgrade => {
             answer_withdrawal(&mut server, &broker, 'N').await?;
@@ -163,7 +165,7 @@ async fn all_silent_acquire(context: TestContext, wait_ms: u64) -> Check {
     timing("the withdrawal", PROBE_PAUSE + CLOSED_AFTER, sent, withdrawal.at)?;
     server.reply_success(&withdrawal, TOKEN).await?;
     let again = server.request_of('A').await?;
-    same("a note", wait_ms > 0, again.note.is_some())?;
+    same("a hint", wait_ms > 0, again.hint.is_some())?;
     server.reply_success(&again, TOKEN).await?;
     call.granted(TOKEN).await?;
     at_most("an acquire", ACQUIRE_TIME_MAX, call.at, again.at)
@@ -328,7 +330,7 @@ async fn new_leader(context: TestContext, is_probed: bool) -> Check {
     server.reply_success(&withdrawal, TOKEN).await?;
     let again = server.request_of('A').await?;
     same("slot of the next sending", 2, again.slot)?;
-    line::note_of(&again)?;
+    line::hint_of(&again)?;
     server.reply_success(&again, TOKEN).await?;
     call.granted(TOKEN).await?;
     at_most("an acquire after an election", Duration::from_secs(1), named, again.at)?;

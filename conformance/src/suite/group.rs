@@ -28,7 +28,7 @@ pub(crate) enum Group {
     Unwanted,
     /// Withdrawals of acquires that were sent but not answered.
     Withdraw,
-    /// Notes, and the order of calls.
+    /// Queue position hints, and the order of calls.
     Line,
     /// Releases and withdrawals after their 5 s.
     Outage,

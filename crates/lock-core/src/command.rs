@@ -110,7 +110,7 @@ pub enum Command<'a> {
     },
     /// Releases a grant. The keys must be exactly those that it was granted for.
     Release { owner: Owner, token: u64, keys: &'a [&'a [u8]] },
-    /// Restarts a grant's lease, which makes the grant a long hold. `key` may be any of its keys.
+    /// Renews a grant's lease, which makes the grant a long hold. `key` may be any of its keys.
     Renew { owner: Owner, token: u64, key: &'a [u8] },
     /// Times out a waiter. No effect if the request is no longer waiting.
     TimeOut {
@@ -183,7 +183,7 @@ pub enum Event {
     Refused { owner: Owner, reason: RefusedReason },
     /// The grant was released.
     Released { owner: Owner },
-    /// The grant's lease was restarted.
+    /// The grant's lease was renewed.
     Renewed { owner: Owner, token: u64 },
     /// The request's wait ended without a grant. The request is gone and will never be granted.
     TimedOut {

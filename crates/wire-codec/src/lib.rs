@@ -32,11 +32,11 @@ mod id;
 mod key;
 mod kind;
 pub mod limits;
-mod note;
+mod queue_hint;
 mod reader;
+mod renewal;
 mod reply;
 mod request;
-mod restart;
 mod withdrawal;
 
 pub use client_name::ClientName;
@@ -46,11 +46,11 @@ pub use handshake::{VERDICT_REFUSED, WIRE_VERSION, proof_message};
 pub use id::{RequestId, Slot, Token};
 pub use key::{check_key, check_key_set};
 pub use kind::RequestKind;
-pub use note::Note;
+pub use queue_hint::Note;
+pub use renewal::Restart;
 pub use reply::{EncodedReply, Reply, ReplyRules, decode_reply};
 pub use request::{Keys, Operation, RequestFrame, SetKeys, decode_request};
 pub use request::{encode_acquire, encode_acquire_set, encode_release, encode_release_set};
-pub use restart::Restart;
 pub use withdrawal::Withdrawal;
 
 /// The result of decoding the start of the input.

@@ -1,4 +1,4 @@
-//! Waiters of one key that lose their connection, and come back with notes of their places.
+//! Waiters of one key that lose their connection, and come back with queue position hints.
 
 use crate::client::{Answer, Connection};
 use crate::clock::now;
@@ -62,7 +62,7 @@ impl Line {
     }
 }
 
-/// The ids grow in the order of the return, and leave room for the notes.
+/// The ids grow in the order of the return, and leave room for the hints.
 fn request_id(place: u64) -> u64 {
     2 * (WAITER_COUNT + 2 - place)
 }
@@ -78,7 +78,7 @@ fn enqueue(connection: &mut Client, key: &str, mut bytes: Vec<u8>) -> io::Result
     loop {
         match connection.receive()? {
             Reply::TimedOut { request_id } if request_id.get() == LAST_ID => return Ok(()),
-            // Every note is answered like this.
+            // Every hint is answered like this.
             Reply::Refused { code: ErrorCode::BadKey, .. } => {}
             other => return Err(Error::other(format!("a waiter was answered {other:?}"))),
         }

@@ -4,14 +4,14 @@ use super::list::{ENGINE, Mutant, TABLE};
 
 pub(super) const OF_LINE: &[Mutant] = &[
     Mutant {
-        name: "note-ignored",
+        name: "hint-ignored",
         package: ENGINE,
         file: "requests/intake.rs",
-        right: "self.sessions.get(session).queue_hints.add(note, &mut self.queue_clock, now)",
-        wrong: "_ = note",
+        right: "self.sessions.get(session).queue_hints.add(hint, &mut self.queue_clock, now)",
+        wrong: "_ = hint",
     },
     Mutant {
-        name: "note-read-only-by-a-leader",
+        name: "hint-read-only-by-a-leader",
         package: ENGINE,
         file: "requests/intake.rs",
         right: "Message::classify(frame, bytes, session)",
@@ -21,28 +21,28 @@ pub(super) const OF_LINE: &[Mutant] = &[
                 other => other }",
     },
     Mutant {
-        name: "note-answered-as-a-release",
+        name: "hint-answered-as-a-release",
         package: ENGINE,
         file: "requests/intake.rs",
         right: "«ErrorCode::BadKey»\n            }\n            Message::Name",
         wrong: "{ current.reply(Reply::NotHeld { request_id }); return true }",
     },
     Mutant {
-        name: "note-lost-while-its-acquire-waits",
+        name: "hint-lost-while-its-acquire-waits",
         package: ENGINE,
         file: "requests/intake.rs",
         right: "first_sent.is_some()",
         wrong: "false",
     },
     Mutant {
-        name: "note-taken-by-any-acquire",
+        name: "hint-taken-by-any-acquire",
         package: ENGINE,
         file: "requests/sessions/queue_position.rs",
         right: "*hinted == request_id",
         wrong: "true",
     },
     Mutant {
-        name: "every-note-sets-the-offset",
+        name: "every-hint-sets-the-offset",
         package: ENGINE,
         file: "requests/sessions/queue_position.rs",
         right: "now >= self.kept_until",

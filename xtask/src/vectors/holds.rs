@@ -1,4 +1,4 @@
-//! Restarts, and the log entries of long holds. Their files are in folders, as those of notes are.
+//! Renewals, and the log entries of long holds. Their files are in folders, as those of hints are.
 
 use super::case::{Case, Fields, Topic};
 use super::{encode, peer};
@@ -8,13 +8,13 @@ const BAD_KEY: u8 = 1;
 /// Returns the path in `vectors/` and the content of each file.
 pub(super) fn files() -> [(&'static str, String); 2] {
     [
-        ("holds/restart.json", restarts().to_json()),
+        ("holds/restart.json", renewals().to_json()),
         ("peer/holds.json", peer::json_of("holds", &entries())),
     ]
 }
 
 /// The answer is that of a server without long holds.
-fn restart(description: &str, request_id: u64, token: u64, key: &[u8]) -> Case {
+fn renewal(description: &str, request_id: u64, token: u64, key: &[u8]) -> Case {
     let bytes = encode::release_set(request_id, token, &[b" ".as_slice(), key]);
     let fields = Fields::op(b'G').number("request_id", request_id);
     Case::new(description, "restart-a-lease", "request", &bytes)
@@ -22,13 +22,13 @@ fn restart(description: &str, request_id: u64, token: u64, key: &[u8]) -> Case {
         .answers(BAD_KEY, &encode::error(request_id, BAD_KEY))
 }
 
-pub(super) fn restarts() -> Topic {
+pub(super) fn renewals() -> Topic {
     let cases = vec![
-        restart("the smallest values", 1, 1, b"a"),
-        restart("the largest values", u64::MAX, u64::MAX, &[b'k'; 128]),
-        restart("all bytes differ", 0x0102_0304_0506_0708, 0x1112_1314_1516_1718, b"job"),
-        restart("a key that sorts before the marker", 2, 1 << 60, b"\x01"),
-        restart("a key that is not ASCII", 3, 1 << 60, "größe".as_bytes()),
+        renewal("the smallest values", 1, 1, b"a"),
+        renewal("the largest values", u64::MAX, u64::MAX, &[b'k'; 128]),
+        renewal("all bytes differ", 0x0102_0304_0506_0708, 0x1112_1314_1516_1718, b"job"),
+        renewal("a key that sorts before the marker", 2, 1 << 60, b"\x01"),
+        renewal("a key that is not ASCII", 3, 1 << 60, "größe".as_bytes()),
     ];
     Topic::new("restart", cases)
 }

@@ -1,4 +1,4 @@
-//! Notes, and the log entries of acquires with a since. Their files are in folders, because they
+//! Hints, and the log entries of acquires with a since. Their files are in folders, because they
 //! have other fields than those that clients read from the top of `vectors/`.
 
 use super::case::{Case, Fields, Topic};
@@ -9,12 +9,12 @@ const BAD_KEY: u8 = 1;
 /// Returns the path in `vectors/` and the content of each file.
 pub(super) fn files() -> [(&'static str, String); 2] {
     [
-        ("line/note.json", notes().to_json()),
+        ("line/note.json", hints().to_json()),
         ("peer/entries.json", peer::json_of("entries", &entries())),
     ]
 }
 
-fn note(description: &str, request_id: u64, first: u64, now: u64) -> Case {
+fn hint(description: &str, request_id: u64, first: u64, now: u64) -> Case {
     let bytes = encode::release(request_id, first, &[&b" "[..], &now.to_be_bytes()].concat());
     let fields = Fields::op(b'R').number("request_id", request_id);
     Case::new(description, "keep-a-place-in-line", "request", &bytes)
@@ -22,14 +22,14 @@ fn note(description: &str, request_id: u64, first: u64, now: u64) -> Case {
         .answers(BAD_KEY, &encode::error(request_id, BAD_KEY))
 }
 
-pub(super) fn notes() -> Topic {
+pub(super) fn hints() -> Topic {
     let cases = vec![
-        note("first sent 3.5 s ago", 1, 1_000_000, 4_500_000),
-        note("the smallest values", 1, 1, 0),
-        note("the largest values", u64::MAX, u64::MAX, u64::MAX),
-        note("the greatest age", 2, 1, u64::MAX),
-        note("first sent after now", 3, u64::MAX, 1),
-        note(
+        hint("first sent 3.5 s ago", 1, 1_000_000, 4_500_000),
+        hint("the smallest values", 1, 1, 0),
+        hint("the largest values", u64::MAX, u64::MAX, u64::MAX),
+        hint("the greatest age", 2, 1, u64::MAX),
+        hint("first sent after now", 3, u64::MAX, 1),
+        hint(
             "all bytes differ",
             0x0102_0304_0506_0708,
             0x1112_1314_1516_1718,

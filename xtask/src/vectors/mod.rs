@@ -47,7 +47,7 @@ pub(crate) fn run(arguments: &Arguments) -> TaskResult {
 
 /// Returns the ID and the bytes of every case of the client protocol.
 pub(crate) fn all_bytes() -> Vec<(String, Vec<u8>)> {
-    let marked = [line::notes(), holds::restarts(), client_names::frames()];
+    let marked = [line::hints(), holds::renewals(), client_names::frames()];
     topics().iter().chain(&marked).flat_map(Topic::bytes).collect()
 }
 

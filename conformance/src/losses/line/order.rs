@@ -15,7 +15,7 @@ use std::time::{Duration, Instant};
 
 const WAITER_COUNT: usize = 50;
 const SPACING: Duration = Duration::from_millis(50);
-/// A server reads the notes of a session with one offset while they follow each other within this.
+/// A server reads the hints of a session with one offset while they follow each other within this.
 const OFFSET_KEPT: Duration = Duration::from_secs(1);
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -26,7 +26,7 @@ pub(super) enum Fault {
     Stop,
 }
 
-/// Calls that are closer together than the delay of a note can swap. A note passes through
+/// Calls that are closer together than the delay of a hint can swap. A hint passes through
 /// several threads, and a busy machine may delay each.
 pub(super) fn tolerance(fault: Instant) -> Duration {
     delay::worst_since(fault) * DELAY_COUNT_MAX
@@ -115,7 +115,7 @@ pub(super) async fn crash(programs: Programs) -> Check<String> {
     Ok(format!("after the first grant, {}", order.check(tolerance(begun))?))
 }
 
-/// Calls that began far closer together than their notes are delayed.
+/// Calls that began far closer together than their hints are delayed.
 pub(super) async fn one_broker(programs: Programs) -> Check<String> {
     const CALL_COUNT: usize = 100;
     let mut running = Vec::new();
@@ -148,11 +148,11 @@ async fn many_calls(programs: Programs, count: usize) -> Check<String> {
     let begun = clock::now();
     let time = status_shows(&socket, "waiters", count).await? - begun;
     clients[0].release(&held).await?;
-    // If this machine stalls for that long, later notes count with their own delays.
+    // If this machine stalls for that long, later hints count with their own delays.
     queue.drain().await?.check(if time < OFFSET_KEPT { Duration::ZERO } else { time })
 }
 
-/// A released server gets notes while it waits for old leases after a crash, and stays connected.
+/// A released server gets hints while it waits for old leases after a crash, and stays connected.
 pub(super) async fn older_server(programs: Programs, program: PathBuf) -> Check<String> {
     let mut server = Server::start(Some(&program)).await?;
     let target = Target::single(server.address);

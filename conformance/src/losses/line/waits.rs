@@ -27,7 +27,7 @@ const SPACING: Duration = Duration::from_millis(200);
 const ROUND_COUNT: usize = 3;
 /// These releases all report the same version, so they are known by the commit in their path.
 const WITHOUT_WITHDRAWALS: &str = "37c7201";
-const WITHOUT_NOTES: &str = "672a9c0";
+const WITHOUT_HINTS: &str = "672a9c0";
 
 pub(super) fn parts(all: &Programs, previous: &[PathBuf]) -> Vec<Part> {
     let mut parts = vec![
@@ -130,14 +130,14 @@ impl Line {
     }
 
     /// A waiter is absent between two rounds, so all begin a whole round before the holder
-    /// releases. The later half does so first, so that only the notes can restore the order.
-    async fn serve(&self, queue: Queue, socket: &Path, knows_notes: bool) -> Check<String> {
+    /// releases. The later half does so first, so that only the hints can restore the order.
+    async fn serve(&self, queue: Queue, socket: &Path, knows_hints: bool) -> Check<String> {
         let begun = clock::now();
         for half in self.waiters.rchunks(self.waiters.len().div_ceil(2)) {
             begin_whole_rounds(half).await?;
         }
         status_shows(socket, "waiters", queue.len()).await?;
-        let tolerance = if knows_notes { tolerance(begun) } else { Duration::MAX };
+        let tolerance = if knows_hints { tolerance(begun) } else { Duration::MAX };
         self.holder.release(&self.held).await?;
         queue.drain().await?.check(tolerance)
     }
@@ -170,7 +170,7 @@ async fn killed_leader(programs: Programs) -> Check<String> {
 /// The fault is a cut of all connections.
 async fn older_server(programs: Programs, program: PathBuf) -> Check<String> {
     let path = program.display().to_string();
-    let knows_notes = !path.contains(WITHOUT_NOTES);
+    let knows_hints = !path.contains(WITHOUT_HINTS);
     let server = Server::start(Some(&program)).await?;
     let (line, socket) = (Line::at_server(&programs, server.address).await?, server.admin_socket());
     if path.contains(WITHOUT_WITHDRAWALS) {
@@ -179,7 +179,7 @@ async fn older_server(programs: Programs, program: PathBuf) -> Check<String> {
     let queue = line.line_up(&socket).await?;
     line.cut();
     line.pass_rounds().await?;
-    line.serve(queue, &socket, knows_notes).await
+    line.serve(queue, &socket, knows_hints).await
 }
 
 /// The status of this server shows no waiters, so the calls begin together.

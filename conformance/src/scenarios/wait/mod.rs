@@ -5,7 +5,7 @@ mod outage;
 mod rounds;
 mod warning;
 
-use super::line::{note_of, without_note};
+use super::line::{hint_of, without_hint};
 use super::{Moment, timing};
 use crate::clock;
 use crate::driver::Pending;
@@ -42,7 +42,7 @@ struct Wait {
     begun: Moment,
     /// The last sending of its acquire.
     request: Request,
-    /// The time `first` of its notes.
+    /// The time `first` of its hints.
     first: Option<u64>,
 }
 
@@ -52,7 +52,7 @@ impl Wait {
         let verb = if words.starts_with("keys=") { "acquire-set" } else { "acquire" };
         let mut call = broker.send(verb, words);
         let request = request_during(&mut server, &mut call).await?;
-        without_note(&request)?;
+        without_hint(&request)?;
         let begun = Moment { earliest: call.at, latest: request.at };
         Ok(Self { server, broker, call, begun, request, first: None })
     }
@@ -94,8 +94,8 @@ impl Wait {
 
     /// Checks that a request is the same acquire, and keeps its place.
     fn continue_with(&mut self, request: Request) -> Check {
-        let note = note_of(&request)?;
-        same("first", *self.first.get_or_insert(note.first), note.first)?;
+        let hint = hint_of(&request)?;
+        same("first", *self.first.get_or_insert(hint.first), hint.first)?;
         same_bytes("the keys", self.request.key(), request.key())?;
         self.request = request;
         Ok(())

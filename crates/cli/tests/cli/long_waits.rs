@@ -26,7 +26,7 @@ fn timed_out(request: &Request) -> Act {
 
 /// Ends the first round for the key `k` at once, and never the second.
 fn second_round_lasts(request: &Request) -> Act {
-    match (&*request.keys[0], &request.note) {
+    match (&*request.keys[0], &request.hint) {
         ("k", None) => timed_out(request),
         ("k", Some(_)) => Act::Nothing,
         _ => Act::Grant(41),
@@ -35,7 +35,7 @@ fn second_round_lasts(request: &Request) -> Act {
 
 #[tokio::test]
 async fn the_command_runs_once_after_a_later_round() {
-    let server = Server::start(|request| match (&*request.keys[0], request.terms, &request.note) {
+    let server = Server::start(|request| match (&*request.keys[0], request.terms, &request.hint) {
         ("k", Some(_), None) => timed_out(request),
         _ => Act::Grant(41),
     })
@@ -44,7 +44,7 @@ async fn the_command_runs_once_after_a_later_round() {
         let output = run(lock(&server, words)).await;
         assert_eq!((code(&output), stdout(&output), stderr(&output)), (0, "ran\n", ""), "{words}");
     }
-    let later = server.requests().into_iter().filter(|request| request.note.is_some());
+    let later = server.requests().into_iter().filter(|request| request.hint.is_some());
     assert_eq!(later.map(|request| request.terms).collect::<Vec<_>>(), [Some((255, 60)); 3]);
 }
 
@@ -67,7 +67,7 @@ async fn a_signal_ends_a_later_round() {
     for words in LONG_WAITS {
         let server = Server::start(second_round_lasts).await;
         let waiter = lock(&server, words).spawn().expect("it runs");
-        until("a note", || server.requests().iter().any(|request| request.note.is_some())).await;
+        until("a hint", || server.requests().iter().any(|request| request.hint.is_some())).await;
         signal(&waiter, "TERM");
         let output = end(waiter).await;
         assert_eq!((code(&output), stdout(&output)), (143, ""), "{words}");

@@ -2,5 +2,5 @@
 
 pub(crate) mod call;
 pub(crate) mod frame;
-pub(crate) mod note;
 pub(crate) mod outage;
+pub(crate) mod queue_hint;

@@ -1,4 +1,4 @@
-//! The order of calls, and the notes that keep their places.
+//! The order of calls, and the queue position hints that keep their places.
 
 use super::*;
 use ticketing_wire_codec::ErrorCode;
@@ -14,30 +14,30 @@ async fn an_acquire_that_is_sent_again_says_when_it_was_first_sent() {
     tokio::time::sleep(seconds(1)).await;
     let call = acquiring(&broker, "k", options(5, 30));
     let mut request = peer.request().await;
-    assert_eq!(request.note, None);
+    assert_eq!(request.hint, None);
     for now in [1_010_000, 1_030_000] {
         peer.reply(not_active(&request)).await;
         request = peer.request().await;
-        assert_eq!(request.note, Some(servers::Note { first: 1_000_000, now }));
+        assert_eq!(request.hint, Some(servers::QueueHint { first: 1_000_000, now }));
     }
-    // The withdrawal names the acquire, and not its note.
+    // The withdrawal names the acquire, and not its hint.
     call.abort();
     let nonce = peer.nonce;
     withdrawal(&mut peer, 5, nonce).await;
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_immediate_try_has_no_note() {
+async fn an_immediate_try_has_no_hint() {
     let (broker, mut network) = single();
     let mut peer = network.accept().await;
     let _call = acquiring(&broker, "k", options(0, 30));
     let request = peer.request().await;
     peer.reply(not_active(&request)).await;
-    assert_eq!(peer.request().await.note, None);
+    assert_eq!(peer.request().await.hint, None);
 }
 
 #[tokio::test(start_paused = true)]
-async fn calls_of_the_same_microsecond_keep_their_order_in_their_notes() {
+async fn calls_of_the_same_microsecond_keep_their_order_in_their_hints() {
     let (broker, mut network) = single();
     let mut first = network.accept().await;
     let second = network.accept().await;
@@ -51,13 +51,13 @@ async fn calls_of_the_same_microsecond_keep_their_order_in_their_notes() {
     settle().await;
     broker.close().await;
     let requests = server.await.expect("served");
-    let note = |key: &str| requests.iter().find(|request| request.keys == [key])?.note;
-    let expected = [1, 2, 3].map(|first| Some(servers::Note { first, now: 3 }));
-    assert_eq!(["a", "b", "c"].map(note), expected);
+    let hint = |key: &str| requests.iter().find(|request| request.keys == [key])?.hint;
+    let expected = [1, 2, 3].map(|first| Some(servers::QueueHint { first, now: 3 }));
+    assert_eq!(["a", "b", "c"].map(hint), expected);
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_answer_to_a_note_is_no_proof_of_time_and_no_error() {
+async fn the_answer_to_a_hint_is_no_proof_of_time_and_no_error() {
     type Answer = fn(RequestId) -> Reply;
     let answers: [Answer; 3] = [
         |request_id| Reply::Released { request_id },
@@ -67,7 +67,7 @@ async fn the_answer_to_a_note_is_no_proof_of_time_and_no_error() {
     for answer in answers {
         let (broker, mut network) = single();
         let mut peer = network.accept().await;
-        peer.note_answer = answer;
+        peer.hint_answer = answer;
         lease::confirm_withdrawal(&broker, &mut peer).await;
         let call = acquiring(&broker, "k", options(5, 30));
         let waiting = peer.request().await;
@@ -75,17 +75,17 @@ async fn the_answer_to_a_note_is_no_proof_of_time_and_no_error() {
         let _other = acquiring(&broker, "other", options(5, 30));
         let request = peer.request().await;
         peer.reply(not_active(&request)).await;
-        assert!(peer.request().await.note.is_some());
+        assert!(peer.request().await.hint.is_some());
         peer.reply(waiting.granted(8)).await;
         assert_eq!(granted(call).await.remaining(), Duration::from_millis(29_500));
     }
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_reply_of_the_wrong_kind_to_a_note_ends_the_session() {
+async fn a_reply_of_the_wrong_kind_to_a_hint_ends_the_session() {
     let (broker, mut network) = single();
     let mut peer = network.accept().await;
-    peer.note_answer = |request_id| Reply::TimedOut { request_id };
+    peer.hint_answer = |request_id| Reply::TimedOut { request_id };
     let _call = acquiring(&broker, "k", options(5, 30));
     let request = peer.request().await;
     peer.reply(not_active(&request)).await;

@@ -42,7 +42,7 @@ async fn each_round_asks_for_the_rest_and_keeps_the_place() {
     for (round, first) in [(255, None), (255, Some(1)), (90, Some(1))] {
         let request = peer.request().await;
         assert_eq!(request.terms, Some((round, 30)));
-        assert_eq!(request.note.map(|note| note.first), first);
+        assert_eq!(request.hint.map(|hint| hint.first), first);
         wait(&mut peer, seconds(round.into())).await;
         peer.reply(Reply::TimedOut { request_id: request.id }).await;
     }

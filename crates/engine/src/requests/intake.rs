@@ -183,8 +183,8 @@ impl<L: Locks> Engine<L> {
             // Queue position hints and names get `BadKey`, whatever the node's role. This reply can
             // overtake grants that are waiting for the log, and any other reply would then make the
             // client think that their leases began later than they did.
-            Message::QueueHint(note) => {
-                self.sessions.get(session).queue_hints.add(note, &mut self.queue_clock, now);
+            Message::QueueHint(hint) => {
+                self.sessions.get(session).queue_hints.add(hint, &mut self.queue_clock, now);
                 ErrorCode::BadKey
             }
             Message::Name(name) => {

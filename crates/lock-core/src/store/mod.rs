@@ -289,7 +289,7 @@ impl Store {
         self.timers.start(&mut self.nodes, index, now);
     }
 
-    /// Turns a grant into a long hold, and restarts its lease at `now`.
+    /// Turns a grant into a long hold, and renews its lease at `now`.
     pub(crate) fn begin_hold(&mut self, grant: u32, hold: Hold, now: Instant) {
         self.holds.add(grant, hold);
         self.timers.stop(&mut self.nodes, grant);
@@ -297,7 +297,7 @@ impl Store {
         self.timers.start(&mut self.nodes, grant, now);
     }
 
-    /// Restarts the lease of a long hold, and counts the renewal.
+    /// Renews the lease of a long hold, and counts the renewal.
     pub(crate) fn renew_hold(&mut self, grant: u32, now: Instant) {
         self.holds.set(grant, self.holds.get(grant).renewed());
         self.timers.stop(&mut self.nodes, grant);

@@ -69,7 +69,7 @@ impl LockTable {
         }
     }
 
-    /// Restarts a grant's lease. The first renewal turns the grant into a long hold.
+    /// Renews a grant's lease. The first renewal turns the grant into a long hold.
     pub(super) fn renew(
         &mut self,
         owner: Owner,

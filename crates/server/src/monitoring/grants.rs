@@ -25,7 +25,8 @@ impl GrantLogger {
     /// Must be called before the engine serves its first client or peer.
     pub(crate) fn start(shared: &Arc<Shared>, keys: &LoggedKeys) -> Self {
         shared.log_grants(keys.prefixes());
-        info!(target: log_targets::GRANTS, prefixes = keys.to_string(), number = 0, "logging grants");
+        let prefixes = keys.to_string();
+        info!(target: log_targets::GRANTS, prefixes, number = 0, "logging grants");
 
         let mut task = JoinSet::new();
         task.spawn(log_for_ever(Arc::clone(shared)));

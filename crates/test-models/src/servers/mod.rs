@@ -30,13 +30,13 @@ pub struct Request {
     pub terms: Option<(u8, u8)>,
     /// Token of a release.
     pub token: Option<u64>,
-    /// The note that came directly before an acquire.
-    pub note: Option<Note>,
+    /// The queue position hint that came directly before an acquire.
+    pub hint: Option<QueueHint>,
 }
 
-/// The times in a note, in microseconds.
+/// The times in a queue position hint, in microseconds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Note {
+pub struct QueueHint {
     pub first: u64,
     pub now: u64,
 }
@@ -46,7 +46,7 @@ impl Request {
     fn of_renewal(renewal: Restart<'_>) -> Self {
         let keys = vec![" ".to_owned(), String::from_utf8_lossy(renewal.key).into_owned()];
         let (id, token) = (renewal.request_id, Some(renewal.token.get()));
-        Self { id, kind: RequestKind::ReleaseSet, keys, terms: None, token, note: None }
+        Self { id, kind: RequestKind::ReleaseSet, keys, terms: None, token, hint: None }
     }
 
     pub fn is_renewal(&self) -> bool {
@@ -84,10 +84,10 @@ pub struct Peer<S> {
     /// The name that the client has sent, once [`Self::next`] has read it.
     pub client_name: Option<String>,
     input: Vec<u8>,
-    /// The note for the next request.
-    note: Option<ticketing_wire_codec::Note>,
-    /// The answer to notes.
-    pub note_answer: fn(RequestId) -> Reply,
+    /// The hint for the next request.
+    hint: Option<ticketing_wire_codec::Note>,
+    /// The answer to hints.
+    pub hint_answer: fn(RequestId) -> Reply,
 }
 
 /// Returns another nonce for each connection.
@@ -103,14 +103,14 @@ pub fn slot(slot: u8) -> Mode {
 
 impl<S: AsyncRead + AsyncWrite + Unpin> Peer<S> {
     pub fn new(stream: S) -> Self {
-        let note_answer = |request_id| Reply::Refused { request_id, code: ErrorCode::BadKey };
+        let hint_answer = |request_id| Reply::Refused { request_id, code: ErrorCode::BadKey };
         Self {
             stream,
             nonce: next_nonce(),
             client_name: None,
             input: Vec::new(),
-            note: None,
-            note_answer,
+            hint: None,
+            hint_answer,
         }
     }
 
@@ -148,7 +148,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Peer<S> {
         self.send(reply.encode().as_bytes()).await;
     }
 
-    /// Returns the next request, or `None` if the client has closed the connection. Notes and the
+    /// Returns the next request, or `None` if the client has closed the connection. Hints and the
     /// client's name are answered here.
     pub async fn next(&mut self) -> Option<Request> {
         loop {
@@ -163,10 +163,10 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Peer<S> {
                         self.reply(Reply::Refused { request_id, code: ErrorCode::BadKey }).await;
                         continue;
                     }
-                    if let Some(note) = ticketing_wire_codec::Note::decode(&self.input[..size]) {
-                        self.note = Some(note);
+                    if let Some(hint) = ticketing_wire_codec::Note::decode(&self.input[..size]) {
+                        self.hint = Some(hint);
                         self.input.drain(..size);
-                        self.reply((self.note_answer)(note.request_id)).await;
+                        self.reply((self.hint_answer)(hint.request_id)).await;
                         continue;
                     }
                     if let Some(renewal) = Restart::decode(&self.input[..size]) {
@@ -174,10 +174,13 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Peer<S> {
                         self.input.drain(..size);
                         return Some(request);
                     }
-                    let note = self.note.take().map(|note| {
-                        let is_next = value.request_id.get() == note.request_id.get() + 1;
-                        assert!(is_next && value.kind.is_acquire(), "its acquire follows a note");
-                        Note { first: note.first_microseconds.get(), now: note.now_microseconds }
+                    let hint = self.hint.take().map(|hint| {
+                        let is_next = value.request_id.get() == hint.request_id.get() + 1;
+                        assert!(is_next && value.kind.is_acquire(), "its acquire follows a hint");
+                        QueueHint {
+                            first: hint.first_microseconds.get(),
+                            now: hint.now_microseconds,
+                        }
                     });
                     let operation = value.operation.expect("clients send valid values");
                     let mut request = Request {
@@ -186,7 +189,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Peer<S> {
                         keys: Vec::new(),
                         terms: None,
                         token: None,
-                        note,
+                        hint,
                     };
                     let keys = match operation {
                         Operation::Acquire { wait_seconds, lease_seconds, keys } => {

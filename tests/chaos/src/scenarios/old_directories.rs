@@ -14,9 +14,9 @@ use ticketing_test_servers::releases::STORES_AT_STOP;
 const SLOTS: [usize; 3] = [0, 1, 2];
 /// A key that is held when the locks are lost.
 const KEY: &str = "held";
-/// Time limit for a new life to grant: the longest lease with its margin, and some to spare.
-const NEW_LIFE_TIME_MAX: Duration = Duration::from_secs(330);
-const NEW_LIFE_POLL: Duration = Duration::from_secs(1);
+/// Time limit for a new epoch to grant: the longest lease with its margin, and some to spare.
+const NEW_EPOCH_TIME_MAX: Duration = Duration::from_secs(330);
+const NEW_EPOCH_POLL: Duration = Duration::from_secs(1);
 /// Grants between a backup and its restoration.
 const GRANT_COUNT: usize = 20;
 
@@ -54,7 +54,7 @@ pub(super) fn begin_again(server: &Path, _: Plan) -> Result<String, String> {
     let (mut cluster, held) = crashed_with_a_lock(server)?;
     cluster.storage[1..].iter().try_for_each(|storage| storage.remove())?;
     SLOTS.into_iter().try_for_each(|slot| cluster.run(slot, &["cluster", "begin-again"]))?;
-    next_life(&mut cluster, held)
+    next_epoch(&mut cluster, held)
 }
 
 /// The second released commit was stopped in order on all nodes. This one has all its locks, also
@@ -84,18 +84,18 @@ fn crashed_with_a_lock(server: &Path) -> Result<(Cluster, (Instant, u64)), Strin
 }
 
 /// Starts all nodes. They grant the key again after its lease, with a higher token.
-fn next_life(cluster: &mut Cluster, (asked, before): (Instant, u64)) -> Result<String, String> {
+fn next_epoch(cluster: &mut Cluster, (asked, before): (Instant, u64)) -> Result<String, String> {
     cluster.start_together(&SLOTS)?;
     let started = now();
-    while started.elapsed() < NEW_LIFE_TIME_MAX {
+    while started.elapsed() < NEW_EPOCH_TIME_MAX {
         cluster.check_running()?;
-        let leader = cluster.leader(NEW_LIFE_POLL).and_then(|_| cluster.connect());
+        let leader = cluster.leader(NEW_EPOCH_POLL).and_then(|_| cluster.connect());
         if let Ok(Ok(Answer::Granted(after))) = leader.map(|mut open| open.acquire(KEY, 0, 1)) {
             let figures = format!("token {after} after {before}, {:.0?} later", asked.elapsed());
             let is_over = asked.elapsed().as_secs() >= kept::LEASE_SECONDS.into();
             return if is_over && after > before { Ok(figures) } else { Err(figures) };
         }
-        sleep(NEW_LIFE_POLL);
+        sleep(NEW_EPOCH_POLL);
     }
-    Err(format!("no grant within {NEW_LIFE_TIME_MAX:?}; slot 0 logs:\n{}", cluster.log(0)))
+    Err(format!("no grant within {NEW_EPOCH_TIME_MAX:?}; slot 0 logs:\n{}", cluster.log(0)))
 }

@@ -20,7 +20,7 @@ const SECONDS_PER_KILL: u64 = 30;
 const RIVAL_PAUSE: Duration = Duration::from_secs(1);
 /// Waiters of each key.
 const WAITER_COUNT: usize = 3;
-/// Calls that are closer together than the delay of their notes may swap.
+/// Calls that are closer together than the delay of their hints may swap.
 const WAITER_SPACING: Duration = Duration::from_secs(1);
 const WAIT_MS: u64 = 200_000;
 

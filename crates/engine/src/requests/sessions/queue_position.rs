@@ -40,12 +40,12 @@ pub(crate) struct QueueHints {
 }
 
 impl QueueHints {
-    pub(crate) fn add(&mut self, note: Note, clock: &mut QueueClock, now: Instant) {
-        self.request_id = RequestId::new(note.request_id.get().wrapping_add(1));
-        self.first = note.first_microseconds.get();
+    pub(crate) fn add(&mut self, hint: Note, clock: &mut QueueClock, now: Instant) {
+        self.request_id = RequestId::new(hint.request_id.get().wrapping_add(1));
+        self.first = hint.first_microseconds.get();
         if now >= self.kept_until {
             self.queue_time = clock.read(now);
-            self.client_time = note.now_microseconds;
+            self.client_time = hint.now_microseconds;
         }
     }
 

@@ -1,13 +1,13 @@
-//! Notes: waiters that return keep their places in line.
+//! Queue position hints: waiters that return keep their places in line.
 
 use super::rig::Server;
 use crate::support::{Client, acquire, id, release};
 use ticketing_wire_codec::{ErrorCode, Note, Reply, Token};
 
-/// Far more than the delay of a note on a busy machine.
+/// Far more than the delay of a hint on a busy machine.
 const GAP_MICROSECONDS: u64 = 60_000_000;
 
-/// Queues for `k` with request id 2, after a note with these times if there are any.
+/// Queues for `k` with request id 2, after a hint with these times if there are any.
 fn queue(server: &Server, times: Option<(u64, u64)>) -> Client {
     let mut client = Client::open(server.address());
     if let Some((first, now_microseconds)) = times {
@@ -61,7 +61,7 @@ fn waiters_that_return_in_any_order_after_a_restart_are_served_as_before() {
 }
 
 #[test]
-fn notes_with_extreme_values_end_no_connection_and_displace_no_holder() {
+fn hints_with_extreme_values_end_no_connection_and_displace_no_holder() {
     let server = Server::start(&[]);
     let token = Client::open(server.address()).take(1, "k", 250);
     let [plain, future, latest, earliest, oldest] =

@@ -21,8 +21,8 @@ pub(crate) struct Held {
     pub(crate) token: u64,
     /// When the request was executed, relative to other requests of the same process.
     pub(crate) arrival: Arrival,
-    /// Whether the request was sent again, with a note.
-    pub(crate) is_noted: bool,
+    /// Whether the request was sent again, with a queue position hint.
+    pub(crate) is_hinted: bool,
     pub(crate) sent: u64,
     pub(crate) lease: u64,
     pub(crate) from: u64,
@@ -190,14 +190,14 @@ fn check_holders(held: &mut [&Held]) {
     }
 }
 
-/// Checks that no request without a note was granted before one that its process had received
-/// earlier. [`Places`](super::places::Places) checks those with notes.
+/// Checks that no request without a hint was granted before one that its process had received
+/// earlier. [`Places`](super::places::Places) checks those with hints.
 fn check_queue(held: &mut [&Held]) {
     held.sort_unstable_by_key(|held| held.arrival);
     for of_process in held.chunk_by(|one, two| one.arrival.incarnation == two.arrival.incarnation) {
         let mut last = of_process[0];
         for next in &of_process[1..] {
-            assert!(last.token < next.token || next.is_noted, "out of order: {last}, {next}");
+            assert!(last.token < next.token || next.is_hinted, "out of order: {last}, {next}");
             last = if last.token < next.token { next } else { last };
         }
     }

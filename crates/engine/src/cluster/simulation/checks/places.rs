@@ -1,5 +1,5 @@
 //! The invariant `first-come`: a request stands where it would have stood, had it arrived at its
-//! first sending plus the delay of its note.
+//! first sending plus the delay of its queue position hint.
 //!
 //! The places are computed from the bytes of connections and from when they were delivered, on the
 //! clock of the process that got them. That accounts for the drift of clocks. While a connection is
@@ -13,7 +13,7 @@ use std::collections::BTreeMap;
 use ticketing_lock_core::{Instant, LockTable, Owner, QueuePlace, SessionId};
 use ticketing_wire_codec::{Note, Step, decode_request};
 
-/// Notes of a connection that follow each other within this time may count with the same delay.
+/// Hints of a connection that follow each other within this time may count with the same delay.
 const CHAIN_MICROSECONDS: i64 = 1_000_000;
 
 /// What an observer sees of a process, before or after a turn.
@@ -21,7 +21,7 @@ const CHAIN_MICROSECONDS: i64 = 1_000_000;
 pub(crate) struct Moment {
     incarnation: Incarnation,
     microseconds: i64,
-    knows_notes: bool,
+    knows_hints: bool,
     leads: bool,
     is_stalled: bool,
 }
@@ -31,16 +31,16 @@ impl Moment {
         Self {
             incarnation: process.incarnation,
             microseconds: (now.as_nanos() / 1_000) as i64,
-            knows_notes: process.view().replica.version().has_enqueue_times(),
+            knows_hints: process.view().replica.version().has_enqueue_times(),
             leads: process.view().leadership.is_some(),
             is_stalled: process.stalled.contains_key(&client),
         }
     }
 
-    /// The place of a request that is executed now. Until all nodes know notes, all are equal.
-    fn place(self, noted: Option<i64>) -> i64 {
-        let place = noted.unwrap_or(i64::MAX).min(self.microseconds);
-        if self.knows_notes { place } else { i64::MIN }
+    /// The place of a request that is executed now. Until all nodes know hints, all are equal.
+    fn place(self, hinted: Option<i64>) -> i64 {
+        let place = hinted.unwrap_or(i64::MAX).min(self.microseconds);
+        if self.knows_hints { place } else { i64::MIN }
     }
 }
 
@@ -53,12 +53,12 @@ struct Place {
 
 #[derive(Debug, Default)]
 struct Connection {
-    /// The least and the greatest of the process's clock minus the client's, over a chain of notes.
+    /// The least and the greatest of the process's clock minus the client's, over a chain of hints.
     offsets: Option<(i64, i64)>,
     chain_until: i64,
-    /// The times in notes that may not have been read yet.
-    unread_notes: Vec<i64>,
-    /// The acquires that may not have been executed yet, with the first sending of each noted one.
+    /// The times in hints that may not have been read yet.
+    unread_hints: Vec<i64>,
+    /// The acquires that may not have been executed yet, with the first sending of each hinted one.
     unread_acquires: Vec<(u64, Option<i64>)>,
 }
 
@@ -83,14 +83,14 @@ impl Places {
         let connection = self.connections.entry(session).or_default();
         let (now, mut rest, mut first, mut least) = (before.microseconds, bytes, None, 0);
         while let Ok(Step::Complete { value, size }) = decode_request(rest) {
-            if let Some(note) = Note::decode(&rest[..size]) {
+            if let Some(hint) = Note::decode(&rest[..size]) {
                 if !before.is_stalled && now >= connection.chain_until {
                     connection.offsets = None;
                 }
-                least = connection.add_offset(now - note.now_microseconds as i64);
-                first = Some(note.first_microseconds.get() as i64);
+                least = connection.add_offset(now - hint.now_microseconds as i64);
+                first = Some(hint.first_microseconds.get() as i64);
                 if before.is_stalled {
-                    connection.unread_notes.push(note.now_microseconds as i64);
+                    connection.unread_hints.push(hint.now_microseconds as i64);
                 }
             } else if value.kind.is_acquire() {
                 let (incarnation, request_id) = (before.incarnation, value.request_id.get());
@@ -104,14 +104,14 @@ impl Places {
         if after.is_stalled {
             return;
         }
-        for sent in std::mem::take(&mut connection.unread_notes) {
+        for sent in std::mem::take(&mut connection.unread_hints) {
             connection.add_offset(now - sent);
         }
         for (request_id, first) in connection.unread_acquires.drain(..) {
-            let noted =
+            let hinted =
                 first.zip(connection.offsets).map(|(first, (_, greatest))| first + greatest);
             let place = self.places.get_mut(&Owner { session, request_id }).expect("delivered");
-            place.latest = after.place(noted);
+            place.latest = after.place(hinted);
             if first.is_some() && (before.leads || before.is_stalled) {
                 connection.chain_until = now + CHAIN_MICROSECONDS + 1;
             }

@@ -1,8 +1,8 @@
-//! Waiters that return with notes: at a new leader, on restarted followers, and during an upgrade.
+//! Waiters that return with hints: at a new leader, on restarted followers, and during an upgrade.
 
 use crate::cluster::disk::simulated::Directory;
 use crate::cluster::simulation::world::Simulation;
-use crate::cluster::simulation::world::call::note;
+use crate::cluster::simulation::world::call::hint;
 use crate::cluster::simulation::world::directories::START_MICROSECONDS;
 use crate::requests::Turn;
 use crate::requests::tests::{acquire, acquire_set, id};
@@ -12,8 +12,8 @@ use ticketing_wire_codec::{ErrorCode, Reply};
 /// Longer than any entry takes to reach all nodes.
 const SETTLE_MICROSECONDS: u64 = 200_000;
 
-/// The answer to a note.
-fn noted(request: u64) -> Vec<u8> {
+/// The answer to a hint.
+fn hinted(request: u64) -> Vec<u8> {
     Reply::Refused { request_id: id(request), code: ErrorCode::BadKey }.encode().as_bytes().to_vec()
 }
 
@@ -53,7 +53,7 @@ impl Simulation {
     /// The frames of an acquire of `k` that was first sent so many milliseconds ago.
     fn again(&self, request: u64, age: u64) -> Vec<u8> {
         let now = self.world.now;
-        [note(request - 1, now - age * 1_000, now), acquire(request, 250, 250, "k")].concat()
+        [hint(request - 1, now - age * 1_000, now), acquire(request, 250, 250, "k")].concat()
     }
 
     fn tables(&self) -> impl Iterator<Item = &LockTable> {
@@ -96,8 +96,8 @@ fn no_pair_of_waiters_swaps_when_the_leader_stops_dies_or_freezes_or_the_power_f
         simulation.run(START_MICROSECONDS / 2);
         simulation.expect_line(&[]);
         for at in (0..COUNT).map(|number| (number * 31 % COUNT) as usize) {
-            let note = note(ids[at] - 1, firsts[at], simulation.world.now);
-            simulation.send_to_leader(&[note, acquire(ids[at], 250, 250, "k")].concat());
+            let hint = hint(ids[at] - 1, firsts[at], simulation.world.now);
+            simulation.send_to_leader(&[hint, acquire(ids[at], 250, 250, "k")].concat());
             simulation.run(2_000);
         }
         simulation.expect_line(&ids);
@@ -105,14 +105,14 @@ fn no_pair_of_waiters_swaps_when_the_leader_stops_dies_or_freezes_or_the_power_f
 }
 
 #[test]
-fn every_node_refuses_a_note_at_once_and_writes_no_entry() {
+fn every_node_refuses_a_hint_at_once_and_writes_no_entry() {
     let mut simulation = Simulation::with_directories(1, 3).with_held_key();
     let last = simulation.log_of(0).status().last;
     for slot in 0..3 {
         let session = simulation.open_at(slot);
         for (first, now) in [(0, 0), (0, u64::MAX - 1), (u64::MAX - 1, 0)] {
-            let answer = simulation.turn_of(slot, session, &note(7, first, now));
-            assert_eq!(answer, (Turn::Serve, noted(7)), "a note is not answered `E` 1");
+            let answer = simulation.turn_of(slot, session, &hint(7, first, now));
+            assert_eq!(answer, (Turn::Serve, hinted(7)), "a hint is not answered `E` 1");
         }
     }
     simulation.expect_line(&[]);
@@ -120,12 +120,12 @@ fn every_node_refuses_a_note_at_once_and_writes_no_entry() {
 }
 
 #[test]
-fn a_note_counts_from_when_a_follower_has_read_it_although_its_acquire_waits_for_the_new_term() {
+fn a_hint_counts_from_when_a_follower_has_read_it_although_its_acquire_waits_for_the_new_term() {
     let mut simulation = Simulation::with_directories(2, 3).with_held_key();
     let sessions = [0, 1, 2].map(|slot| simulation.open_at(slot));
     let (old, now) = (simulation.leader().expect("a leader"), simulation.world.now);
     for (slot, session) in (0..).zip(sessions) {
-        let _ = simulation.turn_of(slot, session, &note(10, now - 500_000, now));
+        let _ = simulation.turn_of(slot, session, &hint(10, now - 500_000, now));
     }
     simulation.run(1_000_000);
     simulation.begin_hand_over(old);
@@ -142,14 +142,14 @@ fn a_note_counts_from_when_a_follower_has_read_it_although_its_acquire_waits_for
 }
 
 #[test]
-fn the_calls_of_one_connection_keep_their_order_and_a_later_note_sets_the_offset_again() {
+fn the_calls_of_one_connection_keep_their_order_and_a_later_hint_sets_the_offset_again() {
     let mut simulation = Simulation::with_directories(3, 3).with_held_key();
     let (leader, session) =
         (simulation.leader().expect("a leader"), simulation.send_to_leader(&[]));
     let first = simulation.world.now - 500_000;
     let send = |simulation: &mut Simulation, request, first, delay| {
-        let note = note(request - 1, first, simulation.world.now - delay);
-        let frames = [note, acquire(request, 250, 250, "k")].concat();
+        let hint = hint(request - 1, first, simulation.world.now - delay);
+        let frames = [hint, acquire(request, 250, 250, "k")].concat();
         assert_eq!(simulation.turn_of(leader, session, &frames).0, Turn::Serve);
     };
     send(&mut simulation, 11, first, 400_000);
@@ -161,11 +161,11 @@ fn the_calls_of_one_connection_keep_their_order_and_a_later_note_sets_the_offset
 }
 
 #[test]
-fn a_note_gives_no_place_in_the_future_and_none_to_another_request() {
+fn a_hint_gives_no_place_in_the_future_and_none_to_another_request() {
     let mut simulation = Simulation::with_directories(4, 3).with_held_key();
-    simulation.send_to_leader(&[note(10, u64::MAX - 1, 0), acquire(11, 250, 250, "k")].concat());
-    simulation.send_to_leader(&[note(20, 0, u64::MAX - 1), acquire(22, 250, 250, "k")].concat());
-    simulation.send_to_leader(&[note(30, 0, u64::MAX - 1), acquire(31, 250, 250, "k")].concat());
+    simulation.send_to_leader(&[hint(10, u64::MAX - 1, 0), acquire(11, 250, 250, "k")].concat());
+    simulation.send_to_leader(&[hint(20, 0, u64::MAX - 1), acquire(22, 250, 250, "k")].concat());
+    simulation.send_to_leader(&[hint(30, 0, u64::MAX - 1), acquire(31, 250, 250, "k")].concat());
     simulation.expect_line(&[31, 11, 22]);
 }
 
@@ -174,14 +174,14 @@ fn sets_have_one_order_in_all_queues_and_no_request_waits_for_a_free_key() {
     let mut simulation = Simulation::with_directories(5, 3).with_held_key();
     let now = simulation.world.now;
     let set = |request, age: u64| {
-        [note(request - 1, now - age, now), acquire_set(request, 250, 250, &["k", "l"])].concat()
+        [hint(request - 1, now - age, now), acquire_set(request, 250, 250, &["k", "l"])].concat()
     };
     for (request, age) in [(11, 1), (21, 5), (31, 3), (41, 4), (51, 2)] {
         simulation.send_to_leader(&set(request, age));
     }
     let expected = [21, 41, 31, 51, 11];
     simulation.expect_line(&expected);
-    simulation.send_to_leader(&[note(60, now - 500_000, now), acquire(61, 9, 9, "l")].concat());
+    simulation.send_to_leader(&[hint(60, now - 500_000, now), acquire(61, 9, 9, "l")].concat());
     simulation.expect_line(&expected);
     for table in simulation.tables() {
         assert_eq!(line_of(table, b"l"), expected, "a request waits for a key that is free");
@@ -218,7 +218,7 @@ fn a_follower_has_the_same_line_from_its_log_its_snapshot_and_that_of_the_leader
         simulation.expect_line(&expected);
         // This one belongs first, so each node has to compare it with the since of the others.
         simulation.send_to_leader(
-            &[note(request - 1, 0, request << 24), acquire(request, 250, 9, "k")].concat(),
+            &[hint(request - 1, 0, request << 24), acquire(request, 250, 9, "k")].concat(),
         );
         expected.insert(0, request);
         simulation.expect_line(&expected);
@@ -226,7 +226,7 @@ fn a_follower_has_the_same_line_from_its_log_its_snapshot_and_that_of_the_leader
 }
 
 #[test]
-fn notes_have_no_effect_until_all_nodes_know_them() {
+fn hints_have_no_effect_until_all_nodes_know_them() {
     let mut simulation = Simulation::during_an_upgrade(7).with_held_key();
     for (request, age) in [(11, 100), (21, 300)] {
         simulation.send_to_leader(&simulation.again(request, age));

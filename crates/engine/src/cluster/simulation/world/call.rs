@@ -46,8 +46,9 @@ impl Call {
     }
 }
 
-/// A note, with times of the simulation. The clocks of clients are 1 µs ahead, and so never 0.
-pub(crate) fn note(id: u64, first: u64, now: u64) -> Vec<u8> {
+/// A queue position hint, with times of the simulation. The clocks of clients are 1 µs ahead, and
+/// so never 0.
+pub(crate) fn hint(id: u64, first: u64, now: u64) -> Vec<u8> {
     let request_id = RequestId::new(id).expect("from 1");
     let first_microseconds = (first + 1).try_into().expect("not 0");
     Note { request_id, first_microseconds, now_microseconds: now + 1 }.encode().to_vec()

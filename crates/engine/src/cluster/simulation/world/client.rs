@@ -3,7 +3,7 @@
 mod outcomes;
 mod renewals;
 
-use super::call::{Call, names, note, withdrawal_frame};
+use super::call::{Call, hint, names, withdrawal_frame};
 use super::probes::Probes;
 use crate::cluster::simulation::checks::invariants::{Arrival, Held};
 use std::collections::BTreeMap;
@@ -70,7 +70,7 @@ struct Acquiring {
     lease: u64,
     wait: u64,
     arrival: Arrival,
-    is_noted: bool,
+    is_hinted: bool,
 }
 
 /// An acquire that was withdrawn on its own connection. Both requests are answered there.
@@ -106,7 +106,7 @@ pub(crate) struct Client {
     pub(crate) leader: Option<u8>,
     slot_count: u8,
     next_slot: u8,
-    /// Whether the client knows withdrawals and notes.
+    /// Whether the client knows withdrawals and hints.
     pub(crate) withdraws: bool,
     /// Until then its process is frozen: it sends nothing, and reads no further replies.
     pub(crate) thaws_at: u64,
@@ -271,17 +271,17 @@ impl Client {
         let again = self.call.filter(|call| self.withdraws && now < call.until);
         let call =
             *self.call.insert(again.unwrap_or_else(|| Call::choose(now, self.stretch, random)));
-        let note = again.map_or_else(Vec::new, |call| note(self.id(slot), call.first, now));
+        let hint = again.map_or_else(Vec::new, |call| hint(self.id(slot), call.first, now));
         let lease = if is_stable {
             LEASE_SECONDS_WHEN_STABLE
         } else {
             1 + random.below(LEASE_SECONDS_MAX * self.stretch)
         };
         let (id, keys, wait) = (self.id(slot), call.keys, call.wait_seconds(now));
-        let (arrival, is_noted) = (Arrival::default(), again.is_some());
-        let acquiring = Acquiring { slot, id, keys, sent: now, lease, wait, arrival, is_noted };
+        let (arrival, is_hinted) = (Arrival::default(), again.is_some());
+        let acquiring = Acquiring { slot, id, keys, sent: now, lease, wait, arrival, is_hinted };
         self.activity = Activity::Acquiring(acquiring);
-        ClientAction::Send(slot, [note, call.acquire(id, lease, now)].concat())
+        ClientAction::Send(slot, [hint, call.acquire(id, lease, now)].concat())
     }
 
     /// Withdraws the open acquire on its own connection.
@@ -451,9 +451,9 @@ impl Client {
         if self.renewal_answered(slot, reply, now) {
             return;
         }
-        // Any other answer to a note finds no open request.
-        let answers_note = matches!(reply, Reply::Refused { code: ErrorCode::BadKey, .. });
-        if answers_note || self.probes[usize::from(slot)].answered(request_id.get(), reply) {
+        // Any other answer to a hint finds no open request.
+        let answers_hint = matches!(reply, Reply::Refused { code: ErrorCode::BadKey, .. });
+        if answers_hint || self.probes[usize::from(slot)].answered(request_id.get(), reply) {
             return;
         }
         match self.activity.clone() {
@@ -561,7 +561,7 @@ impl Client {
     }
 
     fn acquired(&mut self, reply: Reply, request: &Acquiring, now: u64) {
-        let Acquiring { slot, keys, sent, lease, wait, arrival, is_noted, .. } = *request;
+        let Acquiring { slot, keys, sent, lease, wait, arrival, is_hinted, .. } = *request;
         self.call.take_if(|_| !matches!(reply, Reply::Moved { .. } | Reply::Refused { .. }));
         match reply {
             Reply::Granted { token, .. } | Reply::GrantedSet { token, .. } => {
@@ -571,7 +571,7 @@ impl Client {
                 let granted_after = self.probes[usize::from(slot)].granted_after(sent);
                 let until = (granted_after + lease * 1_000_000).max(now);
                 let (token, lease) = (token.get(), lease * 1_000_000);
-                let held = Held { keys, token, arrival, is_noted, sent, lease, from: now, until };
+                let held = Held { keys, token, arrival, is_hinted, sent, lease, from: now, until };
                 self.reported.push(held.clone());
                 if until > now {
                     self.activity = Activity::Holding { held };

@@ -189,9 +189,9 @@ impl Client {
 }
 
 fn describe_acquire(acquiring: &Acquiring) -> Open {
-    let Acquiring { id, keys, sent, lease, wait, is_noted, .. } = *acquiring;
+    let Acquiring { id, keys, sent, lease, wait, is_hinted, .. } = *acquiring;
     let keys = describe_keys(keys);
-    let again = if is_noted { " again" } else { "" };
+    let again = if is_hinted { " again" } else { "" };
     let text =
         format!("asked{again} at {} for {keys}, lease {lease} s, wait {wait} s", Seconds(sent));
     Open { id, text }

@@ -6,12 +6,12 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use ticketing_wire_codec::{Note, RequestId};
 
 /// Provides the timestamps for queue position hints, in microseconds since the broker started.
-pub(crate) struct NoteClock {
+pub(crate) struct HintClock {
     origin: Instant,
     first_last: AtomicU64,
 }
 
-impl NoteClock {
+impl HintClock {
     pub(crate) fn new() -> Self {
         Self { origin: clock::now(), first_last: AtomicU64::new(0) }
     }
@@ -29,7 +29,7 @@ impl NoteClock {
     }
 
     /// Encodes a queue position hint. It applies to the acquire whose id is `request_id + 1`.
-    pub(crate) fn note(
+    pub(crate) fn hint(
         &self,
         request_id: RequestId,
         first: NonZeroU64,

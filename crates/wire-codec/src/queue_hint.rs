@@ -12,9 +12,9 @@ use core::num::NonZeroU64;
 /// answers the hint with `BadKey`.
 const MARK: u8 = b' ';
 
-/// A queue position hint, which the protocol calls a *note*. It says when the acquire with the next
-/// request id was first sent, so that a retry keeps its place in the queue. Both times are
-/// microseconds on one monotonic clock of the client, with any origin.
+/// A queue position hint. It says when the acquire with the next request id was first sent, so that
+/// a retry keeps its place in the queue. Both times are microseconds on one monotonic clock of the
+/// client, with any origin.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Note {
     /// The request id of the hint itself. The acquire that it applies to has the next id.
@@ -36,8 +36,8 @@ impl Note {
         let first_microseconds = NonZeroU64::new(reader.u64()?)?;
         let mark = reader.u8()?;
         let now_microseconds = reader.u64()?;
-        let note = Self { request_id, first_microseconds, now_microseconds };
-        (mark == MARK && reader.rest().is_empty()).then_some(note)
+        let hint = Self { request_id, first_microseconds, now_microseconds };
+        (mark == MARK && reader.rest().is_empty()).then_some(hint)
     }
 
     /// Encodes the hint as a request frame.
@@ -67,7 +67,7 @@ mod tests {
     const FRAME: &[u8] = b"R\0\x19\0\0\0\0\0\0\0\x01\0\0\0\0\0\0\0\x02 \0\0\0\0\0\0\0\x03";
 
     #[test]
-    fn no_other_frame_is_a_note() {
+    fn no_other_frame_is_a_hint() {
         assert!(Note::decode(FRAME).is_some());
         // The opcode, the length, the request id, the first time and the mark.
         for (place, wrong) in [(0, b'A'), (0, b'G'), (2, 0x18), (10, 0), (18, 0), (19, b'\n')] {

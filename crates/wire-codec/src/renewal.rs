@@ -1,5 +1,5 @@
 //! The frame that renews a lease. It is encoded as a set release (`G`) whose first key is a single
-//! space. See "Restart a lease" in the client protocol.
+//! space. See "Renew a lease" in the client protocol.
 
 use crate::error::ErrorCode;
 use crate::head::Head;
@@ -14,7 +14,7 @@ use crate::request::Writer;
 /// space. Keys can't contain spaces, so a server that doesn't support renewals answers `BadKey`.
 const MARKER: [u8; 3] = [2, 1, b' '];
 
-/// A request to renew a grant's lease. The protocol calls this a *restart*.
+/// A request to renew a grant's lease.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Restart<'a> {
     /// The request id, which the server repeats in its reply.
@@ -65,9 +65,9 @@ mod tests {
     const FRAME: &[u8] = b"G\0\x15\0\0\0\0\0\0\0\x01\0\0\0\0\0\0\0\x02\x02\x01 \x01a";
 
     #[test]
-    fn no_other_frame_is_a_restart() {
+    fn no_other_frame_is_a_renewal() {
         let mut buffer = [0; REQUEST_SIZE_BYTES_MAX];
-        assert_eq!(Restart::decode(FRAME).expect("a restart").encode(&mut buffer), Ok(FRAME));
+        assert_eq!(Restart::decode(FRAME).expect("a renewal").encode(&mut buffer), Ok(FRAME));
         // The opcode, the length, the request id, the token, the count, the marker and the key.
         let changes = [(0, b'S'), (2, 0x14), (10, 0), (18, 0), (19, 3), (20, 2), (21, b'\n')];
         for (place, wrong) in changes.into_iter().chain([(22, 0), (22, 2), (23, b' '), (23, 255)]) {
