@@ -102,7 +102,7 @@ func TestDeadlineNamesAServerThatGrantsNothing(t *testing.T) {
 	for _, p := range peers {
 		go answerAll(p, wire.Reply{Op: wire.Refused, Code: wire.NotActive})
 	}
-	waitDeadlineCause(t, broker, "not granting locks right now")
+	waitDeadlineCause(t, broker, "no server grants locks now")
 }
 
 func TestDeadlineBlamesNoServerThatIsStillBeingConnected(t *testing.T) {

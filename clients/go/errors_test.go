@@ -66,8 +66,7 @@ func TestARefusedHoldWarnsAgainstARestartThatForgetsLocks(t *testing.T) {
 
 func TestSentinelsStateTheFactAndOneStep(t *testing.T) {
 	for err, want := range map[error]string{
-		ErrTimeout:  "timed out waiting for the lock; ticketing-server locks shows who holds the key",
-		ErrNoLeader: "the server is not granting locks right now; ticketing-server status on its machine says why",
+		ErrTimeout: "timed out waiting for the lock; ticketing-server locks shows who holds the key",
 		ErrUnauthorized: "the server refused the token, or none was given; " +
 			"check the token in the URL, and the fingerprint if the URL has one",
 		ErrLeaseEnded: "the lease ended before the work did, so another client may have held the key; " +

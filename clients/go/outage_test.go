@@ -84,7 +84,7 @@ func TestWarningCountsFromTheLastTakenRequestAndComesOnceAMinute(t *testing.T) {
 		{9, 9, wire.Refused, ""},
 		{20, 20, wire.TimedOut, ""},
 		{29, 31, wire.Refused, ""},
-		{40, 41, wire.Refused, "for 10 s: the server is not granting locks right now"},
+		{40, 41, wire.Refused, "for 10 s: no server grants locks now"},
 		{100, 100, wire.Busy, ""},
 		{101, 101, wire.Busy, "for 70 s: the server is at capacity"},
 		{300, 300, wire.Busy, ""},

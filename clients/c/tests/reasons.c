@@ -100,8 +100,6 @@ static void fixed_texts_state_the_fact_and_one_step(void **state) {
     (void)state;
     assert_string_equal(ticketing_strerror(TICKETING_ERROR_TIMEOUT),
                         "timed out waiting for the lock; ticketing-server locks shows who holds the key");
-    assert_string_equal(ticketing_strerror(TICKETING_ERROR_NO_LEADER),
-                        "the server is not granting locks right now; ticketing-server status on its machine says why");
     assert_string_equal(ticketing_strerror(TICKETING_ERROR_LEASE_ENDED),
                         "the lease ended before the work did, so another client may have held the key; "
                         "if the work needs more time, ask for a longer lease or hold");

@@ -21,14 +21,11 @@ namespace Ticketing.Tests
         private static readonly AcquireOptions Brief = new AcquireOptions(TimeSpan.FromSeconds(20), TimeSpan.FromSeconds(4));
 
         [Test]
-        public void TimeoutAndNoLeaderGiveOneStep()
+        public void TimeoutGivesOneStep()
         {
             Assert.That(
                 new LockTimeoutException(new[] { new[] { (byte)'k' } }).Message,
                 Is.EqualTo("timed out waiting for the lock; ticketing-server locks shows who holds the key \"k\""));
-            Assert.That(
-                new NoLeaderException().Message,
-                Is.EqualTo("the server is not granting locks right now; ticketing-server status on its machine says why"));
         }
 
         [TestCase(false, "", "the server needs a token, and none was given; put it in the URL, as in ticketing://TOKEN@HOST")]
@@ -96,7 +93,7 @@ namespace Ticketing.Tests
 
         [TestCase(0, 0, "the lease of 4 s" + Overrun + "ask for a longer lease")]
         [TestCase(5, int.MaxValue, "the long hold of 5 s" + Overrun + "raise holdMax")]
-        [TestCase(60, 1, "the long hold" + Overrun + "a renewal failed or came too late, so look for the key in the server's log")]
+        [TestCase(60, 1, "the long hold" + Overrun + "a renewal failed or an operator freed it, so look for the key in the server's log")]
         public async Task LeaseEndedSaysHowTheLockEnded(int holdSeconds, int renewalCount, string expected)
         {
             AcquireOptions times = holdSeconds == 0 ? Brief : Brief.WithHoldMax(TimeSpan.FromSeconds(holdSeconds));

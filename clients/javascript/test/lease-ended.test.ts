@@ -14,7 +14,7 @@ import { startServer } from "./support/real-server.js";
 const ENDED = "ended before the work did, so another client may have held the key";
 const HOLD = { wait: 5, lease: 2, holdMax: 600 };
 const LONGER_THAN_LEASE_MS = 2_500;
-const LOST = `the long hold ${ENDED}; a renewal failed or came too late, so look for the key in the server's log`;
+const LOST = `the long hold ${ENDED}; a renewal failed or an operator freed it, so look for the key in the server's log`;
 const BLOCKED = new RegExp(
   `^the long hold ${ENDED}; the event loop was blocked for (2\\.[5-9]|[3-9](\\.\\d)?) s, which stops renewals, ` +
     "so ask for a lease that covers blocking work$",

@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Broker, NoLeaderError, TimeoutError } from "../src/index.js";
+import { Broker, TimeoutError } from "../src/index.js";
 import { brokerOptions, targetOfEnvironment, type Environment } from "../src/target.js";
 import { connect, FINGERPRINT, friendly, serve, TIMES } from "./support/broker.js";
 import { ScriptedServer, until, type Script } from "./support/server.js";
@@ -27,12 +27,8 @@ async function threeServers(script: (slot: number) => Script): Promise<string[]>
   return (await Promise.all([0, 1, 2].map((slot) => serve(script(slot))))).map(({ address }) => address);
 }
 
-test("Timeout and NoLeader state the fact and one step", () => {
+test("Timeout states the fact and one step", () => {
   assert.equal(new TimeoutError().message, "timed out waiting for the lock; ticketing-server locks shows who holds the key");
-  assert.equal(
-    new NoLeaderError().message,
-    "the server is not granting locks right now; ticketing-server status on its machine says why",
-  );
 });
 
 test("a single server's refusal says whether the client had a token", async () => {

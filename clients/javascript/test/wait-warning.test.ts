@@ -100,7 +100,7 @@ test("a handler that throws or never finishes disturbs neither the wait nor a ho
   const hold = await broker.acquire("held", { ...WEEK, holdMax: 3600 });
   server.script.onRequest = refusing(noLeader, () => thrown.length > 0);
   await broker.acquire("k", WEEK);
-  assert.match(thrown[0]!.message, / s: the server is not granting locks right now/);
+  assert.match(thrown[0]!.message, / s: no server grants locks now/);
   assert.equal(hold.signal.aborted, false);
   assert.equal(await hold.release(), "released");
 });

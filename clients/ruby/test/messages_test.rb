@@ -142,7 +142,7 @@ class MessagesTest < Minitest::Test
 
   def test_a_hold_that_is_lost_before_hold_max
     message = overrun(lease: 3, hold_max: 60) { |script| %w[G N].each { |op| script.answer(op) } }
-    assert_equal "the long hold #{OVERRUN}; a renewal failed or came too late, " \
+    assert_equal "the long hold #{OVERRUN}; a renewal failed or an operator freed it, " \
                  "so look for the key in the server's log", message
   end
 

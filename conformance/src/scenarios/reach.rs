@@ -197,7 +197,7 @@ async fn leader_refuses(context: TestContext) -> Check {
         &mut server,
         call,
         1,
-        ("NoLeader", &["is not granting locks right now", "ticketing-server status"]),
+        ("NoLeader", &["no server grants locks now", "ticketing-server status"]),
     )
     .await
 }

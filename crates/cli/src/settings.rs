@@ -320,7 +320,9 @@ impl Settings {
             (Some(_), false) => {
                 "put it in the URL, as in ticketing://TOKEN@HOST, or use --token-file"
             }
-            (Some(_), true) => "use the cluster's complete URL, or add --token-file",
+            (Some(_), true) => {
+                "put the token before @ in the URL, or use --token-file or TICKETING_TOKEN"
+            }
             (None, _) => "pass the token with --token-file or TICKETING_TOKEN",
         };
         Some(format!("{problem}; {}", self.outer_remedy().as_deref().unwrap_or(remedy)))

@@ -19,7 +19,7 @@ const PRINT_NOTHING: &[&str] = &["c", "cpp"];
 const CLIENT_TOKEN: &str = "a-token-that-no-warning-shows";
 const CALL_COUNT: usize = 5;
 const TO_SLOT_2: Answer = |id| answer_byte('M', id, 2);
-const NO_GRANTS: &str = "is not granting locks right now";
+const NO_GRANTS: &str = "no server grants locks now";
 
 pub(super) fn scenarios() -> Vec<Scenario> {
     let group = Group::Wait;

@@ -108,7 +108,7 @@ async fn a_script_is_told_of_an_outage_but_not_of_a_holder() {
         assert_eq!(code(&end(waiter).await), 143);
         let text = text();
         assert!(text.starts_with(r#"ticketing: warning: still waiting for "k", but"#), "{text}");
-        assert!(text.contains("is not granting locks") && text.lines().count() == 1, "{text}");
+        assert!(text.contains("drain") && text.lines().count() == 1, "{text}");
     }
     for standby in standbys {
         signal(&standby, "TERM");

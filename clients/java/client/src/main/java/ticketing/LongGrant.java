@@ -86,7 +86,8 @@ final class LongGrant extends Grant {
                 ? new TicketingException.LeaseEnded(
                         "the long hold of " + TimeUnit.NANOSECONDS.toSeconds(holdNanos) + " s", "raise holdMax")
                 : new TicketingException.LeaseEnded(
-                        "the long hold", "a renewal failed or came too late, so look for the key in the server's log");
+                        "the long hold",
+                        "a renewal failed or an operator freed it, so look for the key in the server's log");
     }
 
     /** Runs the action if a server says that the token no longer holds the lock. */

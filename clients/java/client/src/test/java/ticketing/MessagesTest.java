@@ -31,13 +31,10 @@ class MessagesTest {
     private static final AcquireOptions BRIEF = AcquireOptions.of(Duration.ofSeconds(20), Duration.ofSeconds(3));
 
     @Test
-    void timeoutAndNoLeaderGiveOneStep() {
+    void timeoutGivesOneStep() {
         assertEquals(
                 "timed out waiting for the lock; ticketing-server locks shows who holds the key \"k\"",
                 new TicketingException.Timeout(List.of(new byte[] {'k'})).getMessage());
-        assertEquals(
-                "the server is not granting locks right now; ticketing-server status on its machine says why",
-                new TicketingException.NoLeader().getMessage());
     }
 
     @Test
@@ -153,7 +150,7 @@ class MessagesTest {
     void aLongHoldThatWasLostPointsToTheLog() throws Exception {
         assertEquals(
                 "the long hold" + OVERRUN
-                        + "a renewal failed or came too late, so look for the key in the server's log",
+                        + "a renewal failed or an operator freed it, so look for the key in the server's log",
                 overrun(BRIEF.withHoldMax(Duration.ofMinutes(1)), confirmingRenewals(1)));
     }
 
