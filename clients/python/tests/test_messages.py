@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import pickle
-import sys
 import time
 from datetime import timedelta
 from decimal import Decimal
@@ -136,12 +136,14 @@ def test_a_time_that_is_not_a_number(name: str, value: object) -> None:
     assert text(refusal.value) == f"{name} must be a number of seconds, not {type(value).__name__}"
 
 
-def test_a_plain_with_on_an_asyncio_broker() -> None:
+def test_an_asyncio_acquire_does_not_pass_for_a_blocking_context_manager() -> None:
+    """Containers such as svcs would call its __exit__, and so never release the lock."""
+
     async def main(address: str) -> None:
         async with ticketing.AsyncBroker(address) as broker:
-            with broker.acquire("k", wait=5, lease=30):  # type: ignore[attr-defined]
-                pytest.fail("the work has begun")
+            acquire = broker.acquire("k", wait=5, lease=30)
+            async with acquire:
+                assert not isinstance(acquire, contextlib.AbstractContextManager)
 
-    kind = TypeError if sys.version_info >= (3, 11) else AttributeError
-    with serve_locks() as server, pytest.raises(kind, match="use `async with`"):
+    with serve_locks() as server:
         asyncio.run(main(server.address))
