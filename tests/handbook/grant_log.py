@@ -1,4 +1,4 @@
-"""Runs the commands of grant-log.md on the logs of a real cluster, and on logs with planted gaps."""
+"""Runs the commands of grant-log.md on a real cluster's logs, and on logs with planted gaps."""
 
 import concurrent.futures
 import contextlib
