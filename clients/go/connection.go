@@ -166,7 +166,8 @@ func (c *connection) connect(ctx context.Context) (*session, error) {
 
 func (c *connection) handshake(conn net.Conn) (nonce wire.Nonce, err error) {
 	settings := c.broker.settings
-	if err := conn.SetDeadline(time.Now().Add(settings.timing.handshake)); err != nil {
+	began := time.Now()
+	if err := conn.SetDeadline(began.Add(settings.timing.handshake)); err != nil {
 		return nonce, err
 	}
 
@@ -182,7 +183,7 @@ func (c *connection) handshake(conn net.Conn) (nonce wire.Nonce, err error) {
 		slot = named
 		return c.claim(slot, false)
 	})
-	if c.awaitsFirstByte.Load() {
+	if c.awaitsFirstByte.Load() && time.Since(began) >= settings.timing.promptClose {
 		// This is not always a timeout, because a server with TLS closes a silent connection first.
 		return nonce, reword(errors.Join(errNoHello, err), errNoHello.Error())
 	}

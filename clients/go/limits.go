@@ -64,6 +64,7 @@ type timing struct {
 	nextAddress      time.Duration // How long to wait before also trying a host's next IP address.
 	connect          time.Duration // The timeout of a TCP connect to one address.
 	handshake        time.Duration // The timeout of the handshake, including TLS.
+	promptClose      time.Duration // A close without a hello within this time suggests a proxy whose server is down, not TLS.
 	firstAttempt     time.Duration // How long a new broker may be connecting before ErrCancelled mentions that as a problem.
 	backoffMin       time.Duration // First pause before reconnecting. It doubles.
 	backoffMax       time.Duration
@@ -93,6 +94,7 @@ var timingDefault = timing{
 	nextAddress:      250 * time.Millisecond,
 	connect:          5 * time.Second,
 	handshake:        10 * time.Second,
+	promptClose:      time.Second,
 	firstAttempt:     time.Second,
 	backoffMin:       100 * time.Millisecond,
 	backoffMax:       3200 * time.Millisecond,

@@ -69,7 +69,7 @@ func TestMissingHelloIsTheOnlyCauseAfterATimeout(t *testing.T) {
 func TestMissingHelloIsTheOnlyCauseAfterTheServerHangsUp(t *testing.T) {
 	s := listen(t)
 	listener, reasons := withFirstReason()
-	broker := open(t, s, listener)
+	broker := open(t, s, listener) // With the tests' timing, no close counts as prompt.
 	conn, err := s.listener.Accept()
 	expect(t, err, nil)
 	conn.Close()
@@ -83,6 +83,23 @@ func TestMissingHelloIsTheOnlyCauseAfterTheServerHangsUp(t *testing.T) {
 		return connections[0].awaitsFirstByte.Load() && connections[1].awaitsFirstByte.Load()
 	})
 	expectMessage(t, troubles(broker.router.connections), s.address()+": "+noHelloText)
+}
+
+func TestPromptCloseIsNotAMissingHello(t *testing.T) {
+	patient := fast
+	patient.promptClose = testTimeout
+	s := listen(t)
+	listener, reasons := withFirstReason()
+	open(t, s, withTiming(patient), listener)
+	conn, err := s.listener.Accept()
+	expect(t, err, nil)
+	conn.Close()
+
+	reason := await(t, reasons)
+	expect(t, reason, io.EOF)
+	if !strings.HasPrefix(reason.Error(), "handshake: reading the hello: EOF; ") {
+		t.Errorf("got the reason %q", reason)
+	}
 }
 
 func TestOnlyARefusalAtTheDefaultAddressBlamesTheMissingURL(t *testing.T) {

@@ -16,6 +16,7 @@
 #define DEFAULT_PORT 5225
 #define PATIENCE_MS 20000
 #define STEP_MS 10
+#define LATE_CLOSE_MS 1500
 #define TEXT_SIZE_BYTES 2048
 #define NO_HELLO_TEXT                                                                                                  \
     "the server accepted the connection but sent nothing; use ticketings:// if the server has TLS, or else check "     \
@@ -119,8 +120,23 @@ static void a_missing_hello_is_the_only_cause(void **state) {
     ticketing_broker *broker = open_broker(options, &reason);
 
     await_failure(broker, TICKETING_ERROR_NOT_CONNECTED, expected);
+    assert_int_equal(ticketing_broker_wait_ready(broker, LATE_CLOSE_MS), TICKETING_ERROR_NOT_CONNECTED);
     close(accept(listener, NULL, NULL));
     assert_string_equal(await_reason(&reason), NO_HELLO_TEXT);
+
+    ticketing_broker_free(broker);
+    close(listener);
+}
+
+static void a_prompt_close_is_not_a_missing_hello(void **state) {
+    (void)state;
+    ticketing_options *options;
+    first_reason reason;
+    int listener = listen_as(0, &options);
+    ticketing_broker *broker = open_broker(options, &reason);
+
+    close(accept(listener, NULL, NULL));
+    assert_string_equal(await_reason(&reason), "the connection ended; check that the server is running and reachable");
 
     ticketing_broker_free(broker);
     close(listener);
@@ -243,6 +259,7 @@ int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(fixed_texts_state_the_fact_and_one_step),
         cmocka_unit_test(a_missing_hello_is_the_only_cause),
+        cmocka_unit_test(a_prompt_close_is_not_a_missing_hello),
         cmocka_unit_test(only_the_default_address_blames_the_missing_url),
         cmocka_unit_test(the_wrong_mode_says_what_the_server_is),
         cmocka_unit_test(a_refusal_says_whether_there_was_a_token),

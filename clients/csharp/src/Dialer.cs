@@ -147,13 +147,14 @@ namespace Ticketing
             Socket socket = Race(new Queue<IPAddress>(addresses.Take(Limits.AddressCountMax)), closing);
 
             string slow = "no handshake within 10 s; check that both sides use TLS or neither" + (settings.Tls is null ? "" : IssuerHint);
+            TimeSpan began = Clock.Now;
             try
             {
                 // A server that sent its hello last time doesn't expect TLS, so the last failure is the better explanation.
                 isSilent = settings.Tls is null && !wasGreeted;
                 return Within(Limits.Handshake, slow, socket, ShakeHands, closing);
             }
-            catch (IOException failure) when (settings.Tls is null && !isGreeted)
+            catch (IOException failure) when (settings.Tls is null && !isGreeted && Clock.Now - began >= Limits.PromptClose)
             {
                 throw new IOException(Reasons.Silent, failure);
             }

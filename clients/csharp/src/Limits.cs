@@ -106,6 +106,9 @@ namespace Ticketing
         /// <summary>The timeout for the TLS and protocol handshakes together.</summary>
         internal static readonly TimeSpan Handshake = TimeSpan.FromSeconds(10);
 
+        /// <summary>A close without a hello within this time suggests a proxy whose server is down, not a server with TLS.</summary>
+        internal static readonly TimeSpan PromptClose = TimeSpan.FromSeconds(1);
+
         internal static readonly TimeSpan BackoffMin = TimeSpan.FromMilliseconds(100);
         internal static readonly TimeSpan BackoffMax = TimeSpan.FromMilliseconds(3_200);
 

@@ -3,7 +3,7 @@ namespace Ticketing
     /// <summary>Messages that explain why a connection failed. <see cref="Router"/> puts the server's address before them.</summary>
     internal static class Reasons
     {
-        /// <summary>A connection without TLS is open or has ended, and the server hasn't sent a byte.</summary>
+        /// <summary>A connection without TLS is open or has ended after a wait, and the server hasn't sent a byte.</summary>
         internal const string Silent =
             "the server accepted the connection but sent nothing; use ticketings:// if the server has TLS, "
             + "or else check the port, and any proxy or service mesh that waits for the client's first byte";

@@ -55,15 +55,20 @@ namespace Ticketing.Tests
             Assert.That(failure!.Message == text, Is.EqualTo(isDefault), failure.Message);
         }
 
-        [Test]
-        public void AServerThatClosesBeforeItsHelloHasSentNothing()
+        [TestCase(0, "handshake: the server closed the connection; check that both sides use TLS or neither")]
+        [TestCase(2, Reasons.Silent)]
+        public void OnlyAServerThatClosesAfterAWaitHasSentNothing(int waitSeconds, string reason)
         {
             using var listener = new TcpListener(IPAddress.Loopback, 0);
             listener.Start();
-            Releaser.IgnoreFailure(OwnThread.Run("test", () => listener.AcceptSocket().Dispose()));
+            Releaser.IgnoreFailure(OwnThread.Run("test", () =>
+            {
+                using Socket accepted = listener.AcceptSocket();
+                Thread.Sleep(TimeSpan.FromSeconds(waitSeconds));
+            }));
 
             var settings = new Settings(new BrokerOptions(listener.LocalEndpoint.ToString()!));
-            Assert.That(Assert.Throws<IOException>(() => Dial(listener.LocalEndpoint, settings))!.Message, Is.EqualTo(Reasons.Silent));
+            Assert.That(Assert.Catch<IOException>(() => Dial(listener.LocalEndpoint, settings))!.Message, Is.EqualTo(reason));
         }
 
         [TestCase(Identity.ClusterMode, "this is a node of a cluster; use the cluster's URL, with all its nodes and its fingerprint")]

@@ -16,7 +16,13 @@ import {
   whyRefused,
   type Expected,
 } from "./handshake.js";
-import { BACKOFF_MS_MAX, BACKOFF_MS_MIN, HANDSHAKE_MS, LONG_SESSION_MS } from "./limits.js";
+import {
+  BACKOFF_MS_MAX,
+  BACKOFF_MS_MIN,
+  HANDSHAKE_MS,
+  LONG_SESSION_MS,
+  PROMPT_CLOSE_MS,
+} from "./limits.js";
 import { Once } from "./once.js";
 import type { Endpoint } from "./options.js";
 import { ProtocolError } from "./protocol.js";
@@ -184,6 +190,7 @@ export class Connection {
 
   /** Returns the socket to use, and the server's hello. */
   async #performHandshake(plain: net.Socket): Promise<{ socket: net.Socket; hello: Buffer }> {
+    const began = now();
     let isLate = false;
     const limit = new Alarm(() => {
       isLate = true;
@@ -207,7 +214,8 @@ export class Connection {
 
       const hello = await readExactly(socket, HELLO_SIZE).catch((error: unknown) => {
         // A TLS server gives up on a silent client before this client's own time limit.
-        throw socket === plain && plain.bytesRead === 0 ? new ProtocolError(NO_HELLO) : error;
+        const isSilent = socket === plain && plain.bytesRead === 0;
+        throw isSilent && now() - began >= PROMPT_CLOSE_MS ? new ProtocolError(NO_HELLO) : error;
       });
       const proof = proofFor(hello, this.#config.expected, this.#config.token);
       this.#claimSlot(hello);

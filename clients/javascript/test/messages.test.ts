@@ -75,11 +75,22 @@ test("a silent port gets the same message while it is connected and after it has
     "if the server has TLS, or else check the port, and any proxy or service mesh that waits for the client's first byte";
 
   await until(() => server.peers.length === 2, "two connections");
-  await assert.rejects(broker.ready(0.1), { message });
+  await assert.rejects(broker.ready(1.5), { message });
 
   for (const { socket } of server.peers) socket.end();
   await until(() => failureCount === 2, "the end of both connections");
   await assert.rejects(broker.ready(0), { message });
+});
+
+test("a port that hangs up at once is reported as closed", async () => {
+  const server = await serve({ hello: Buffer.alloc(0) });
+  const reasons: string[] = [];
+  connect(server.address, { listener: { disconnected: ({ reason }) => reasons.push(reason) } });
+
+  await until(() => server.peers.length === 2, "two connections");
+  for (const { socket } of server.peers) socket.end();
+  await until(() => reasons.length > 0, "the end of a connection");
+  assert.equal(reasons[0], "closed during the handshake; check the address, the server and the TLS settings");
 });
 
 test("a refused connection says so if its address is only the default", async () => {

@@ -63,6 +63,16 @@ class MessagesTest < Minitest::Test
                  failure(world)
   end
 
+  def test_only_a_server_that_closes_after_a_wait_has_sent_nothing
+    { 0.5 => false, 5 => true }.each do |wait, has_hint|
+      world = single
+      connection = connect(world).first
+      world.pass(wait)
+      world.cut(connection)
+      assert_equal has_hint, connection.failure == SENT_NOTHING
+    end
+  end
+
   def other_mode(world, hello)
     greet(world, hello)
     world.pass(0.125)

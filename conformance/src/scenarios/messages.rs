@@ -53,6 +53,7 @@ pub(super) fn scenarios() -> Vec<Scenario> {
             &[],
         ),
         Scenario::new(group, "silent-port", silent_port),
+        Scenario::new(group, "port-that-closes-at-once", closing_port),
         Scenario::new(group, "node-of-a-cluster", move |context| {
             let says = &["is a node of a cluster; use the cluster's URL, with all its nodes"];
             other_mode(context, single(), cluster(), Words { says, omits: &["single", "TLS"] })
@@ -74,6 +75,18 @@ async fn fails_with(broker: &Broker, error: &str, words: Words) -> Check<String>
         Some(word) => fail(format!("a message without {word:?}"), message),
         None => Ok(message),
     }
+}
+
+/// Like [`fails_with`], for a client that keeps reconnecting. A call that ends in the middle of a
+/// handshake may name another cause, so one of a few calls must have the words.
+async fn soon_fails_with(broker: &Broker, error: &str, words: Words) -> Check {
+    const CALL_COUNT_MAX: usize = 3;
+    for _ in 1..CALL_COUNT_MAX {
+        if fails_with(broker, error, words).await.is_ok() {
+            return Ok(());
+        }
+    }
+    fails_with(broker, error, words).await.map(drop)
 }
 
 /// The server refuses the proof of a client that is configured with `identity`.
@@ -103,6 +116,24 @@ async fn silent_port(context: TestContext) -> Check {
     Ok(())
 }
 
+/// The other side closes each connection without a byte, like a proxy whose backend is down.
+async fn closing_port(context: TestContext) -> Check {
+    let mut server = MockServer::listen(Identity::single()).await?;
+    let broker = context.open_on(&server, "").await?;
+
+    let closes = async {
+        loop {
+            drop(server.accept(0).await?);
+        }
+    };
+    // Each client has its own words for a closed connection.
+    let words = Words { says: &[], omits: &["sent nothing", "ticketings://", "longer"] };
+    tokio::select! {
+        check = closes => check,
+        check = soon_fails_with(&broker, "NotConnected", words) => check,
+    }
+}
+
 /// The client is configured with `expected`, but every hello has the mode of `found`.
 async fn other_mode(
     context: TestContext,
@@ -110,23 +141,13 @@ async fn other_mode(
     found: Identity,
     words: Words,
 ) -> Check {
-    /// A call that ends in the middle of a handshake may name another cause.
-    const CALL_COUNT_MAX: usize = 3;
     let mut server = MockServer::listen(expected).await?;
     let broker = context.open_on(&server, "").await?;
     server.identity = found;
 
-    let calls = async {
-        for _ in 1..CALL_COUNT_MAX {
-            if fails_with(&broker, "NotConnected", words).await.is_ok() {
-                return Ok(());
-            }
-        }
-        fails_with(&broker, "NotConnected", words).await.map(drop)
-    };
     tokio::select! {
         request = server.request() => fail("no request", format!("{request:?}")),
-        check = calls => check,
+        check = soon_fails_with(&broker, "NotConnected", words) => check,
     }
 }
 

@@ -39,6 +39,9 @@ pub(crate) const STEP_SLOW: Duration = Duration::from_millis(250);
 pub(crate) const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 /// Timeout for the TLS and protocol handshakes together. See "Connection" in the client protocol.
 pub(crate) const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
+/// A close without a hello within this time suggests a proxy whose server is down, not a server
+/// with TLS.
+pub(crate) const PROMPT_CLOSE: Duration = Duration::from_secs(1);
 /// Initial reconnect back-off, before jitter.
 pub(crate) const BACKOFF_MIN: Duration = Duration::from_millis(100);
 /// Maximum reconnect back-off, before jitter.

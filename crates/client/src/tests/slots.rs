@@ -76,6 +76,19 @@ async fn a_leader_that_cannot_be_reached_is_named() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn only_a_server_that_closes_after_a_wait_has_sent_nothing() {
+    for (wait, has_hint) in [(Duration::ZERO, false), (seconds(5), true)] {
+        let (broker, mut network) = single();
+        let silent = [network.dialed().await, network.dialed().await];
+        tokio::time::sleep(wait).await;
+        drop(silent);
+
+        let reason = not_connected(error(broker.ready(Duration::from_millis(10)).await));
+        assert_eq!(reason.contains("sent nothing; use ticketings://"), has_hint, "{reason}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_server_that_does_not_speak_first_gets_a_hint() {
     let (broker, mut network) = single();
     let _silent = [network.dialed().await, network.dialed().await];

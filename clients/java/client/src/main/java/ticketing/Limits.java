@@ -74,6 +74,9 @@ final class Limits {
     /** Time for TLS and the protocol's handshake together. */
     static final Duration HANDSHAKE = Duration.ofSeconds(10);
 
+    /** A close without a hello within this time suggests a proxy whose server is down, not a server with TLS. */
+    static final Duration PROMPT_CLOSE = Duration.ofSeconds(1);
+
     /** Time without traffic after which TCP tests a connection. */
     static final Duration KEEPALIVE_IDLE = Duration.ofSeconds(20);
 

@@ -4,7 +4,7 @@ import java.net.ConnectException;
 
 /** Messages that explain why a connection failed. {@link Router} puts the server's address before them. */
 final class Reasons {
-    /** A connection without TLS is open or has ended, and the server hasn't sent a byte. */
+    /** A connection without TLS is open or has ended after a wait, and the server hasn't sent a byte. */
     static final String SILENT = "the server accepted the connection but sent nothing; "
             + "use ticketings:// if the server has TLS, or else check the port, "
             + "and any proxy or service mesh that waits for the client's first byte";

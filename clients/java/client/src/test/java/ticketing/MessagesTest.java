@@ -73,11 +73,27 @@ class MessagesTest {
     }
 
     @Test
-    void aServerThatClosesBeforeItsHelloHasSentNothing() throws Exception {
+    void aServerThatClosesAtOnceIsReportedAsClosed() throws Exception {
         BlockingQueue<String> reasons = new LinkedBlockingQueue<>();
 
         try (ServerSocket mute = ScriptedServer.socket(0);
                 Broker broker = Broker.connect(reportingTo(reasons, mute))) {
+            mute.accept().close();
+
+            assertEquals("java.io.EOFException; check the address, the server and the TLS settings", reasons.take());
+            assertThrows(TicketingException.NotConnected.class, () -> broker.awaitReady(Duration.ZERO));
+        }
+    }
+
+    @Test
+    void aServerThatClosesAfterAWaitHasSentNothing() throws Exception {
+        BlockingQueue<String> reasons = new LinkedBlockingQueue<>();
+
+        try (ServerSocket mute = ScriptedServer.socket(0);
+                Broker broker = Broker.connect(reportingTo(reasons, mute))) {
+            assertThrows(
+                    TicketingException.NotConnected.class,
+                    () -> broker.awaitReady(Limits.PROMPT_CLOSE.multipliedBy(2)));
             mute.accept().close();
 
             assertEquals(Reasons.SILENT, reasons.take());
