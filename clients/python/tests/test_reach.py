@@ -100,6 +100,16 @@ def test_a_server_that_does_not_speak_first(seconds: float) -> None:
     assert str(call.outcome) == f"no server could be reached: 127.0.0.1:5225: {SENT_NOTHING}"
 
 
+@pytest.mark.parametrize(("seconds", "has_hint"), [(0.5, False), (5, True)])
+def test_only_a_late_close_suggests_tls(seconds: float, has_hint: bool) -> None:
+    world = World()
+    connection = world.connections[0]
+    connection.connected(connection.epoch, world.now)
+    world.pass_time(seconds)
+    world.cut(connection)
+    assert (connection.failure == SENT_NOTHING) == has_hint
+
+
 def test_silence_replaces_an_older_failure_and_is_reported_once_for_all_nodes() -> None:
     world = cluster()
     world.cut(world.connections[0])

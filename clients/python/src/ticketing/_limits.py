@@ -31,6 +31,8 @@ FINGERPRINT_SIZE_BYTES: Final = 32
 
 #: A wait of at least this many seconds was probably meant as milliseconds.
 MISTAKEN_WAIT_SECONDS_MIN: Final = 1000
+#: A close without a hello within this many seconds suggests a proxy whose server is down, not TLS.
+PROMPT_CLOSE_SECONDS: Final = 1.0
 #: Longest wait_max: 7 days.
 LONG_WAIT_SECONDS_MAX: Final = 7 * 86_400
 #: Longest hold: 30 days.
