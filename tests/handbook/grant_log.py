@@ -17,6 +17,7 @@ from ticketing import TicketingError
 PAGE = (REPOSITORY / "docs" / "src" / "grant-log.md").read_text()
 ASK, LIST_GAPS = re.findall(r"grant_log\.py -->\n```sh\n(.*?)```", PAGE, re.DOTALL)
 SETTINGS = dict(re.findall(r"^(TICKETING_\w+)=(.*)$", PAGE, re.MULTILINE))
+SHOWN_LINES = re.findall(r"^(a lock [a-z ]+) (key=.*)$", PAGE, re.MULTILINE)
 KEY, NOON = "billing/close", "2027-01-04T12:00:00Z"
 WORKER_COUNT = 3
 LOCK_COUNT_PER_PHASE = 100
@@ -123,6 +124,13 @@ def lose_the_leader(processes):
     assert ask(directory, after) == ("free", lines)
     assert ask(directory, before) == ("unknown", [])
     assert not shell(directory, LIST_GAPS)
+
+    # The page's lines have the fields of the leader's. This client has no application.
+    logged = shell(directory, f"grep -F payroll/run node-{leader}.log")[:2]
+    for (message, fields), line in zip(SHOWN_LINES, map(json.loads, logged), strict=True):
+        names = set(re.findall(r"(\w+)=", fields)) - {"application"}
+        assert line["message"] == message, line
+        assert line.keys() == names | {"timestamp", "level", "message", "target"}, line
 
 
 def write_logs(directory, *logs):

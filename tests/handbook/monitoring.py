@@ -23,6 +23,7 @@ PAGE = (REPOSITORY / "docs" / "src" / "monitoring.md").read_text()
 METRICS = (REPOSITORY / "docs" / "src" / "metrics.md").read_text()
 RUNBOOKS = (REPOSITORY / "docs" / "src" / "runbooks.md").read_text()
 CLUSTER, SINGLE = re.findall(r"job_name: (\S+)", PAGE)
+APPLICATION_TOKEN = "the-token-of-reports"
 WORKER_COUNT = 3
 WORK_SECONDS = 0.01
 # Far more sets of the longest keys than fit into 64 MB.
@@ -245,6 +246,8 @@ def fill_memory() -> None:
 def start_single(processes, http_address):
     """Start a durable server for two keys, whose certificate ends soon. Return a client."""
     address, tls = free_address(), certificate(processes.directory, days=7)
+    rights = processes.directory / "rights"
+    rights.write_text(f"application reports\ntoken {APPLICATION_TOKEN}\nall-keys\n")
     processes.start(
         SINGLE,
         "ticketing-server",
@@ -252,11 +255,12 @@ def start_single(processes, http_address):
         TICKETING_HTTP_LISTEN=http_address,
         TICKETING_ADMIN_SOCKET=str(processes.directory / "single.socket"),
         TICKETING_MAX_KEYS="2",
+        TICKETING_RIGHTS_FILE=str(rights),
         TICKETING_STATE_DIR=str(processes.directory / "single"),
         TICKETING_DURABLE="true",
         **tls,
     )
-    return Broker(address, ssl=tls["TICKETING_TLS_CERT"])
+    return Broker(address, token=APPLICATION_TOKEN, ssl=tls["TICKETING_TLS_CERT"])
 
 
 def main():

@@ -16,7 +16,7 @@ from ticketing._core.acquire import AcquireCall
 DELAY_SECONDS = 1.1
 #: What the error says, by the call's budget.
 MESSAGES = {
-    0: "^the lease ran out before this process could use the lock, as after a pause; retry the",
+    0: "^the lease ran out before this process could use the lock, as after a pause; retry",
     249: "^the lock was granted with too little lease left",
 }
 

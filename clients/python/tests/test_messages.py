@@ -108,7 +108,7 @@ def test_a_lost_hold_is_not_blamed_on_hold_max_although_that_has_passed(is_answe
     if is_answered:
         answer(world, "N")
     world.pass_time(60)
-    assert text(hold.overrun()).startswith(f"the long hold {OVERRUN}; a renewal failed or came")
+    assert text(hold.overrun()).startswith(f"the long hold {OVERRUN}; a renewal failed or an")
 
 
 @pytest.mark.parametrize(
