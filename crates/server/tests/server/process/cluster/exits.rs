@@ -72,9 +72,7 @@ fn a_restored_backup_is_said_to_lack_entries() {
     node.signal("CONT").expect("it runs");
 
     client.take(1, "after-the-backup", 250);
-    eventually("all nodes have acknowledged the grant", || {
-        cluster.status(leader).expect("it answers").text().matches("lag=0").count() == NODE_COUNT
-    });
+    cluster.wait_for_acknowledgements();
     restore(&mut cluster, slot);
     expect_exit_and_restart(&mut cluster, slot, "TICKETING_STATE_DIR lacks log entries");
 }

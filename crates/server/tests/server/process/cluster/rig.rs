@@ -36,6 +36,18 @@ impl Cluster {
     pub(super) fn start_all(&mut self) {
         (0..NODE_COUNT).for_each(|slot| self.start_with_directory(slot));
         (0..NODE_COUNT).for_each(|slot| drop(self.ready(slot)));
+        // A follower can be ready before its directory records that it is a member. If a test
+        // killed it then, it would restart as if it had only promised to bootstrap the cluster.
+        self.wait_for_acknowledgements();
+    }
+
+    /// Waits until all nodes have the leader's whole log on their disks.
+    pub(super) fn wait_for_acknowledgements(&self) {
+        let is_done = |slot| {
+            let status = self.status(slot).expect("it answers");
+            status.text().matches("lag=0").count() == NODE_COUNT
+        };
+        eventually("all nodes have acknowledged the log", || (0..NODE_COUNT).any(is_done));
     }
 
     pub(super) fn stop_all(&mut self) {
