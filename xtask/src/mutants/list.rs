@@ -125,9 +125,9 @@ pub(super) const OF_CLUSTER: &[Mutant] = &[
     Mutant {
         name: "follower-logs-busy-keys",
         package: ENGINE,
-        file: "cluster/log/replica.rs",
-        right: "log: key_log, «is_own»",
-        wrong: "is_own: true",
+        file: "requests/statistics/key_log.rs",
+        right: "«self.is_own» {\n            self.log.busy_keys",
+        wrong: "true",
     },
     Mutant {
         name: "snapshot-hides-missed-grants",
