@@ -9,6 +9,8 @@ use crate::suite::scenario::{Broker, Group, Scenario, TestContext};
 use std::time::Duration;
 
 const TOKEN: &str = "a token that no message shows";
+/// The wait of the calls that fail.
+const WAIT: Duration = Duration::from_secs(1);
 /// The clients whose `Unauthorized` is a fixed text.
 const FIXED_TEXTS: &[&str] = &["rust", "go", "c", "cpp"];
 /// The clients whose wait is not a bare number of seconds.
@@ -54,6 +56,8 @@ pub(super) fn scenarios() -> Vec<Scenario> {
         ),
         Scenario::new(group, "silent-port", silent_port),
         Scenario::new(group, "port-that-closes-at-once", closing_port),
+        Scenario::new(group, "proxy-that-closes-after-a-wait", waiting_proxy),
+        Scenario::new(group, "hello-later-than-the-wait", slow_hello),
         Scenario::new(group, "node-of-a-cluster", move |context| {
             let says = &["is a node of a cluster; use the cluster's URL, with all its nodes"];
             other_mode(context, single(), cluster(), Words { says, omits: &["single", "TLS"] })
@@ -69,8 +73,8 @@ pub(super) fn scenarios() -> Vec<Scenario> {
 
 /// Checks the error of an acquire that waits for a second, and returns its message.
 async fn fails_with(broker: &Broker, error: &str, words: Words) -> Check<String> {
-    let mut call = broker.send("acquire", "key=61 wait_ms=1000 lease=30 explain=yes");
-    let message = call.explains(error, words.says).await?;
+    let rest = format!("key=61 wait_ms={} lease=30 explain=yes", WAIT.as_millis());
+    let message = broker.send("acquire", &rest).explains(error, words.says).await?;
     match words.omits.iter().chain(&[TOKEN]).find(|word| message.contains(**word)) {
         Some(word) => fail(format!("a message without {word:?}"), message),
         None => Ok(message),
@@ -108,7 +112,7 @@ async fn silent_port(context: TestContext) -> Check {
         "accepted the connection but sent nothing; use ticketings://",
         "check the port, and any proxy or service mesh",
     ];
-    let words = Words { says, omits: &["longer", "TLS settings"] };
+    let words = Words { says, omits: &["TLS settings"] };
     let message = fails_with(&broker, "NotConnected", words).await?;
     if message.matches(&server.addresses()).count() != 1 {
         return fail("a message that names the address once", message);
@@ -132,6 +136,41 @@ async fn closing_port(context: TestContext) -> Check {
         check = closes => check,
         check = soon_fails_with(&broker, "NotConnected", words) => check,
     }
+}
+
+/// The other side closes each connection after 3 s without a byte, as HAProxy does while it retries
+/// a server that is down.
+async fn waiting_proxy(context: TestContext) -> Check {
+    const RETRY_TIME: Duration = Duration::from_secs(3);
+    let mut server = MockServer::listen(Identity::single()).await?;
+    let broker = context.open_on(&server, "").await?;
+    let conns = [server.accept(0).await?, server.accept(0).await?];
+
+    let says = &["the server behind it may be down"];
+    fails_with(&broker, "NotConnected", Words { says, omits: &[] }).await?;
+    tokio::time::sleep(RETRY_TIME - WAIT).await;
+    drop(conns);
+
+    // The first attempt is over, so a slow network no longer explains the silence.
+    let _conns = [server.accept(0).await?, server.accept(0).await?];
+    fails_with(&broker, "NotConnected", Words { says, omits: &["longer"] }).await.map(drop)
+}
+
+/// The server is healthy, but its hello only arrives after the call's wait.
+async fn slow_hello(context: TestContext) -> Check {
+    let mut server = MockServer::listen(Identity::single()).await?;
+    let broker = context.open_on(&server, "").await?;
+    let conns = [server.accept(0).await?, server.accept(0).await?];
+
+    let says = &["the wait ended while the connection was still being made", "wait longer"];
+    fails_with(&broker, "NotConnected", Words { says, omits: &[] }).await?;
+
+    for mut conn in conns {
+        if conn.handshake(&server.identity, Duration::ZERO).await? {
+            server.add(conn);
+        }
+    }
+    broker.acquire_and_release(&mut server).await
 }
 
 /// The client is configured with `expected`, but every hello has the mode of `found`.

@@ -16,6 +16,7 @@ mod line;
 mod messages;
 mod names;
 mod outage;
+mod paused;
 mod reach;
 mod release;
 mod reply;
@@ -52,6 +53,7 @@ pub(crate) fn all(vectors: &Vectors) -> Vec<Scenario> {
         withdraw::scenarios(),
         line::scenarios(),
         outage::scenarios(),
+        paused::scenarios(),
         silence::scenarios(),
         back_to_leader::scenarios(),
         reach::scenarios(),

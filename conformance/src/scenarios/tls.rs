@@ -23,6 +23,9 @@ const HANDSHAKE_RECORD: u8 = 0x16;
 /// On a busy machine, a client may give up a few connections before it has sent anything.
 const UNUSED_CONNECTION_COUNT_MAX: usize = 4;
 const UNKNOWN_CA: &str = "is from a CA that this client doesn't trust";
+const INTERMEDIATE_ADVICE: &str = "check that the server sends any intermediate certificate";
+/// The case of the table in which the server doesn't send its intermediate certificate.
+const INCOMPLETE_CHAIN: &str = "chain-incomplete";
 
 pub(super) fn scenarios(vectors: &Vectors) -> Vec<Scenario> {
     let mut all = Vec::new();
@@ -52,6 +55,7 @@ pub(super) fn scenarios(vectors: &Vectors) -> Vec<Scenario> {
         );
     }
     all.push(Scenario::new(Group::Tls, "plain-server", plain_server));
+    all.push(Scenario::new(Group::Tls, "ca-file-changed", changed_ca_file));
     all.extend(vectors.tls_cases.iter().map(|case| {
         let given = case.clone();
         let name = format!("table-{}", case.id);
@@ -75,7 +79,24 @@ async fn replay(context: TestContext, case: TlsCase) -> Check {
     let host = case.host.as_deref().unwrap_or("127.0.0.1");
     let tls = format!("ca:{}", ca.path().display());
     let broker = open(&context, &server, host, case.server_name.as_deref(), &tls).await?;
-    judge(server, case.acceptor()?, &broker, case.is_accepted_by(&context.language), &[]).await
+    let says: &[&str] = if case.id == INCOMPLETE_CHAIN { &[INTERMEDIATE_ADVICE] } else { &[] };
+    judge(server, case.acceptor()?, &broker, case.is_accepted_by(&context.language), says).await
+}
+
+/// The CA file is right by now, but the broker has read it before the server's CA was added.
+async fn changed_ca_file(context: TestContext) -> Check {
+    let (old, new) = (Authority::new()?, context.authority());
+    let tls = format!("ca:{}", old.ca_file().display());
+    let server = MockServer::listen(identity()).await?;
+    let broker = open(&context, &server, "127.0.0.1", None, &tls).await?;
+
+    std::fs::copy(new.ca_file(), old.ca_file())?;
+    let says = [UNKNOWN_CA, "restart this program if that file has changed"];
+    judge(server, new.acceptor(&NAMES, &TLS13)?, &broker, false, &says).await?;
+
+    let server = MockServer::listen(identity()).await?;
+    let restarted = open(&context, &server, "127.0.0.1", None, &tls).await?;
+    judge(server, new.acceptor(&NAMES, &TLS13)?, &restarted, true, &[]).await
 }
 
 #[derive(Clone, Copy)]
@@ -128,7 +149,7 @@ async fn run(
 
     let says: &[&str] = match case.trust {
         Trust::OtherAuthority => &[UNKNOWN_CA, "check the file that ca= names"],
-        Trust::System => &[UNKNOWN_CA, "add the parameter ca=PATH to the URL"],
+        Trust::System => &[UNKNOWN_CA, "add the parameter ca=PATH to the URL", INTERMEDIATE_ADVICE],
         Trust::Authority | Trust::All => &[],
     };
     judge(server, acceptor, &broker, case.accepted, says).await

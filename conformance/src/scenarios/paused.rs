@@ -1,0 +1,68 @@
+//! A waiter is paused until after its answer grace, and its connection is lost. The server may have
+//! granted the key in the meantime, so the request must be withdrawn even if the program ends next.
+
+use super::timing;
+use crate::clock;
+use crate::failure::{Check, fail};
+use crate::limits::{ANSWER_GRACE, QUIET_TIME};
+use crate::mock::frame::answer;
+use crate::suite::scenario::{Group, Scenario, TestContext};
+use std::time::Duration;
+
+const WAIT: Duration = Duration::from_secs(1);
+/// How far the pause goes beyond the answer grace. It also covers a blocking caller's own limit.
+const OVERRUN: Duration = Duration::from_millis(1_500);
+
+/// When the client can first see that its connections are gone.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Loss {
+    DuringPause,
+    /// As behind a NAT that has forgotten them.
+    AfterWaking,
+}
+
+pub(super) fn scenarios() -> Vec<Scenario> {
+    let mut all = Vec::new();
+    for (kind, option) in [("wait", "wait_ms"), ("long-wait", "wait_ms=0 wait_max_ms")] {
+        for (when, loss) in [("during", Loss::DuringPause), ("after", Loss::AfterWaking)] {
+            let name = format!("paused-{kind}-and-a-loss-{when}-the-pause");
+            all.push(Scenario::new(Group::Outage, name, move |context| {
+                context.alone(move |context| paused(context, option, loss))
+            }));
+        }
+    }
+    all
+}
+
+/// The server only completes new handshakes once the broker is closing, so a withdrawal that
+/// `close` doesn't wait for never arrives.
+async fn paused(context: TestContext, option: &str, loss: Loss) -> Check {
+    let (mut server, broker) = context.single().await?;
+    let mut call = broker.send("acquire", &format!("key=61 lease=30 {option}={}", WAIT.as_millis()));
+    let acquire = server.request_of('A').await?;
+
+    context.signal("STOP").await?;
+    if loss == Loss::DuringPause {
+        server.cut_all();
+    }
+    tokio::time::sleep(WAIT + ANSWER_GRACE + OVERRUN).await;
+
+    let woken = clock::now();
+    context.signal("CONT").await?;
+    let outcome = call.expect("error Indeterminate").await?;
+    timing("the call's end after the pause", Duration::ZERO, woken, outcome.at)?;
+
+    if loss == Loss::AfterWaking {
+        server.cut_all();
+    }
+    let mut close = broker.close();
+    let withdrawal = tokio::select! {
+        request = server.withdrawal_of_lost(acquire.conn, acquire.id()) => request?,
+        outcome = close.outcome() => return fail("a withdrawal before `close` ends", outcome?.text),
+    };
+    tokio::time::sleep(QUIET_TIME).await;
+    close.still_open()?;
+
+    server.reply(withdrawal.conn, &answer('R', withdrawal.id())).await?;
+    close.expect("ok").await.map(drop)
+}
