@@ -149,6 +149,7 @@ fn run(
 #[doc = include_str!("../../../tests/compatibility/examples/d723b15.md")]
 #[doc = include_str!("../../../tests/compatibility/examples/4d010b7.md")]
 #[doc = include_str!("../../../tests/compatibility/examples/31e2529.md")]
+#[doc = include_str!("../../../tests/compatibility/examples/2864a83.md")]
 struct ReleasedExamples;
 
 #[cfg(test)]
