@@ -243,3 +243,30 @@ async fn a_killed_leader_fails_no_call() {
     let mut cluster = ClusterProcess::start().await.expect("three nodes");
     call_during(&mut cluster, ClusterProcess::kill_leader).await;
 }
+
+#[tokio::test]
+async fn a_lost_long_hold_names_its_causes() {
+    let address = free_address(Ipv4Addr::LOCALHOST).expect("a free port");
+    let server = ServerProcess::start_at(address, &["--long-holds=true"]).await.expect("it starts");
+    let broker = Broker::builder().address(address.to_string()).build().expect("valid settings");
+    let hold = async || {
+        let options = options(60, 3).hold_max(Duration::from_secs(3600));
+        broker.acquire("k", options).await.expect("free")
+    };
+    let loss = async |ticket: Ticket| {
+        let work = ticket.hold_while(std::future::pending::<Result<(), Error>>());
+        let error = tokio::time::timeout(PATIENCE, work).await.expect("an end").unwrap_err();
+        assert_eq!(error, Error::LeaseEnded);
+        error.to_string()
+    };
+
+    let ticket = hold().await;
+    server.force_release("k", ticket.token()).await.expect("held");
+    let message = loss(ticket).await;
+    assert!(message.contains("an operator freed it"), "{message}");
+
+    let ticket = hold().await;
+    server.kill().await.expect("it ends");
+    let message = loss(ticket).await;
+    assert!(message.contains("a renewal failed"), "{message}");
+}

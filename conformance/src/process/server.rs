@@ -46,6 +46,15 @@ async fn build(profile: Profile) -> Result<PathBuf, String> {
     }
 }
 
+/// Keeps this process's own settings for servers from reaching `command`.
+fn remove_settings(command: &mut Command) {
+    for (name, _) in std::env::vars_os() {
+        if is_server_setting(&name) {
+            command.env_remove(name);
+        }
+    }
+}
+
 impl ServerProcess {
     /// Starts a server on a free port.
     pub async fn start(arguments: &[&str]) -> Result<Self, String> {
@@ -86,11 +95,7 @@ impl ServerProcess {
 
     async fn run(mut command: Command, address: &str, arguments: &[&str]) -> Result<Self, String> {
         command.args(["--listen", address, "--log", "warn"]).args(arguments);
-        for (name, _) in std::env::vars_os() {
-            if is_server_setting(&name) {
-                command.env_remove(name);
-            }
-        }
+        remove_settings(&mut command);
         let start = blocking(move || Process::start(command.stdin(Stdio::null())));
         let process = tokio::time::timeout(STEP_LIMIT, start)
             .await
@@ -110,6 +115,17 @@ impl ServerProcess {
     pub(crate) async fn signal(&self, name: &str) -> Result<(), String> {
         let is_sent = send_signal(name, &self.process.id().to_string()).await;
         if is_sent { Ok(()) } else { Err(format!("the server ended before SIG{name}")) }
+    }
+
+    /// Frees a key as an operator does, with `ticketing-server release`.
+    pub async fn force_release(&self, key: &str, token: u64) -> Result<(), String> {
+        let mut command = Command::new(server_binary(Profile::Debug).await?);
+        command.args(["release", key, "--token", &token.to_string()]);
+        command.args(["--listen", &self.address.to_string()]);
+        remove_settings(&mut command);
+
+        let output = blocking(move || command.output().map_err(|error| error.to_string())).await?;
+        if output.status.success() { Ok(()) } else { Err(format!("{output:?}")) }
     }
 
     /// Kills the server.

@@ -38,7 +38,8 @@ pub(super) fn scenarios() -> Vec<Scenario> {
 /// `close` doesn't wait for never arrives.
 async fn paused(context: TestContext, option: &str, loss: Loss) -> Check {
     let (mut server, broker) = context.single().await?;
-    let mut call = broker.send("acquire", &format!("key=61 lease=30 {option}={}", WAIT.as_millis()));
+    let mut call =
+        broker.send("acquire", &format!("key=61 lease=30 {option}={}", WAIT.as_millis()));
     let acquire = server.request_of('A').await?;
 
     context.signal("STOP").await?;

@@ -2,7 +2,9 @@
 
 use crate::sys::ending_signal;
 use std::collections::BTreeSet;
+use std::ffi::OsStr;
 use std::fmt::Display;
+use std::io;
 use std::process::{ExitCode, ExitStatus};
 use ticketing_client::{Error, KEY_FOR_NAME_ADVICE};
 
@@ -102,6 +104,41 @@ impl Failure {
         );
         Self::new(REJECTED, problem)
     }
+
+    /// The failure for a command that could not be started. `search_advice` is the remedy if
+    /// `program` looks like a program, but wasn't found.
+    pub(crate) fn of_start(program: &OsStr, error: &io::Error, search_advice: &str) -> Self {
+        let is_missing = error.kind() == io::ErrorKind::NotFound;
+        let program = program.to_string_lossy();
+        let first_word = program.split_whitespace().next().unwrap_or_default();
+
+        let remedy = if first_word.starts_with('-') {
+            "the first word after -- must be a program, so put ticketing's options before the --"
+        } else if is_assignment(first_word) {
+            "to set a variable, set it before you run ticketing, or write -- env NAME=VALUE \
+             COMMAND as separate words"
+        } else if is_missing {
+            search_advice
+        } else {
+            "check that it is executable"
+        };
+
+        // A value may be a password, and a quoted command line may have one in any of its words.
+        let shown = match program.split_once('=') {
+            Some((start, _)) if program.split_whitespace().any(is_assignment) => {
+                &format!("{start}=...")
+            }
+            _ => &*program,
+        };
+
+        let code = if is_missing { NOT_FOUND } else { CANNOT_START };
+        Self::new(code, format_args!("cannot run {shown}: {error}; {remedy}"))
+    }
+}
+
+/// Whether `word` looks like `NAME=VALUE` or `--name=VALUE`, rather than a path with a `=` in it.
+fn is_assignment(word: &str) -> bool {
+    word.split_once('=').is_some_and(|(name, _)| !name.contains(std::path::is_separator))
 }
 
 /// Returns the keys sorted, deduplicated and quoted.

@@ -9,8 +9,8 @@ use std::io::{self, IsTerminal};
 use std::path::PathBuf;
 use ticketing_auth::{TokenSet, bare, is_url, path_warning, visible_path, without_url_tokens};
 use ticketing_client::{
-    Broker, BrokerBuilder, COLON_ADVICE, Error, Hindrance, MISSING_TOKEN_ADVICE, Tls,
-    split_addresses, url_paths, url_without_token,
+    Broker, BrokerBuilder, COLON_ADVICE, Error, Hindrance, MISSING_TOKEN_ADVICE,
+    SLOW_NETWORK_ADVICE, Tls, split_addresses, url_paths, url_without_token,
 };
 
 /// The environment variable for the token.
@@ -258,7 +258,8 @@ impl Settings {
     /// Like [`Self::explain`], for an error of a call. If `broker` knows why it cannot connect, the
     /// advice names the URL's part or the flag to change, whichever the user has passed.
     pub(crate) fn explain_call(&self, error: Error, broker: &Broker) -> Failure {
-        let (Error::NotConnected { .. }, Some((address, hindrance))) = (&error, broker.hindrance())
+        let (Error::NotConnected { reason }, Some((address, hindrance))) =
+            (&error, broker.hindrance())
         else {
             return self.explain(error);
         };
@@ -268,8 +269,9 @@ impl Settings {
             Hindrance::NoHello => format!(
                 "{address} accepted the connection but sent nothing; {} if the server has TLS, or \
                  else check the port, and any proxy or service mesh that waits for the client's \
-                 first byte",
-                either("use ticketings://", "add --tls-ca PATH or --tls system")
+                 first byte; if this address is a proxy, the server behind it may be down{}",
+                either("use ticketings://", "add --tls-ca PATH or --tls system"),
+                if reason.contains(SLOW_NETWORK_ADVICE) { SLOW_NETWORK_ADVICE } else { "" }
             ),
             Hindrance::NoTls => format!(
                 "{address} did not answer with TLS; if it is the client port of a server without \
@@ -280,7 +282,8 @@ impl Settings {
                 )
             ),
             Hindrance::UnknownIssuer => format!(
-                "the certificate of {address} is from a CA that this client doesn't trust; {}",
+                "the certificate of {address} is from a CA that this client doesn't trust; {}; \
+                 also check that the server sends any intermediate certificate",
                 self.ca_remedy()
             ),
         };
@@ -290,8 +293,13 @@ impl Settings {
     /// Says how to trust the server's CA, in terms of the settings that the user has passed.
     fn ca_remedy(&self) -> &'static str {
         match self.url.as_deref() {
-            Some(url) if url_paths(url).1.is_some() => "check the file that ca= names",
-            _ if self.tls_ca.is_some() => "check the file that --tls-ca (TICKETING_TLS_CA) names",
+            Some(url) if url_paths(url).1.is_some() => {
+                "check the file that ca= names, and restart this program if that file has changed"
+            }
+            _ if self.tls_ca.is_some() => {
+                "check the file that --tls-ca (TICKETING_TLS_CA) names, and restart this program \
+                 if that file has changed"
+            }
             Some(url) if url.contains('?') => "add &ca=PATH to the URL",
             Some(_) => "add ?ca=PATH to the URL",
             None => "use --tls-ca PATH instead of --tls",

@@ -2,10 +2,9 @@
 
 use super::job::Job;
 use super::signals::{Received, SIGCONT, SIGKILL, SIGTERM};
-use crate::exit::{CANNOT_START, Failure, INTERNAL, NOT_FOUND};
+use crate::exit::{Failure, INTERNAL};
 use std::convert::Infallible;
 use std::ffi::OsString;
-use std::io::ErrorKind;
 use std::os::windows::process::CommandExt;
 use std::process::{Child, Command, ExitStatus};
 use windows_sys::Win32::System::Console::{CTRL_BREAK_EVENT, GenerateConsoleCtrlEvent};
@@ -110,13 +109,6 @@ fn spawn_suspended(words: &[OsString], variables: &[Variable]) -> Result<Child, 
         };
     }
 
-    command.spawn().map_err(|error| {
-        let (code, remedy) = match error.kind() {
-            ErrorKind::NotFound => {
-                (NOT_FOUND, "check its name and PATH; for a script, include the `.cmd` extension")
-            }
-            _ => (CANNOT_START, "check that it is executable"),
-        };
-        Failure::new(code, format!("cannot run {}: {error}; {remedy}", program.display()))
-    })
+    let remedy = "check its name and PATH; for a script, include the `.cmd` extension";
+    command.spawn().map_err(|error| Failure::of_start(program, &error, remedy))
 }

@@ -132,3 +132,41 @@ async fn messages_name_the_flag_or_the_keys() {
         assert!(stderr(&output).trim_end().ends_with(ending), "{output:?}");
     }
 }
+
+/// The server may have granted the key during the pause, and only a withdrawal frees it.
+#[cfg(target_os = "linux")]
+#[tokio::test]
+async fn a_waiter_that_was_stopped_beyond_its_wait_withdraws_its_lost_request() {
+    use crate::command::signal_both;
+    use std::time::Duration;
+    use ticketing_test_models::servers::Peer;
+    use tokio::net::TcpListener;
+
+    /// Longer than the wait plus the 5 s for which a client expects an answer.
+    const PAUSE: Duration = Duration::from_secs(9);
+
+    let listener = TcpListener::bind("127.0.0.1:0").await.expect("a free port");
+    let address = listener.local_addr().expect("bound");
+    let accept = async || Peer::accept(listener.accept().await.expect("a client").0).await;
+    let arguments = ["lock", "k", "--wait-max", "3s", "--", "echo", "ran"];
+    let waiter = ticketing(address, &arguments).spawn().expect("it runs");
+
+    let mut peer = accept().await;
+    let acquire = peer.request().await;
+    signal_both(waiter.id(), "STOP");
+    let nonce = peer.nonce;
+    drop(peer);
+    tokio::time::sleep(PAUSE).await;
+    signal_both(waiter.id(), "CONT");
+
+    // The server is slow enough that the program would exit first, unless it waits.
+    tokio::time::sleep(Duration::from_millis(500)).await;
+    let mut peer = accept().await;
+    let request = peer.request().await;
+    let withdrawn = request.withdrawal().expect("a withdrawal");
+    assert_eq!((withdrawn.request_id, withdrawn.nonce), (acquire.id, nonce));
+    peer.reply(request.released()).await;
+
+    let output = end(waiter).await;
+    assert_eq!((code(&output), stdout(&output)), (76, ""), "{output:?}");
+}

@@ -1,8 +1,9 @@
 //! The exact messages if the command line cannot acquire a lock. Each names the problem and the
 //! remedy.
 
-use crate::command::{output, ticketing};
+use crate::command::{code, output, stderr, ticketing};
 use std::net::{Ipv4Addr, SocketAddr};
+use std::time::Duration;
 use ticketing_test_models::servers::{Act, Authority, Request, Server};
 use ticketing_test_servers::free_address;
 use ticketing_wire_codec::limits::{HELLO_SIZE_BYTES, PROOF_SIZE_BYTES};
@@ -12,6 +13,9 @@ use tokio::net::TcpListener;
 
 /// More tries than a busy machine needs.
 const TRIES_MAX: u32 = 20;
+const SENT_NOTHING: &str = "accepted the connection but sent nothing; add --tls-ca PATH or --tls \
+    system if the server has TLS, or else check the port, and any proxy or service mesh that waits \
+    for the client's first byte; if this address is a proxy, the server behind it may be down";
 
 /// Runs `ticketing lock`. Returns its exit code and its message without the address.
 async fn failure(address: impl ToString, flags: &[&str], variables: &[(&str, &str)]) -> String {
@@ -84,21 +88,15 @@ async fn a_nested_call_times_out() {
 #[cfg(target_os = "linux")]
 #[tokio::test]
 async fn a_waiter_was_stopped_for_its_whole_lease() {
-    use crate::command::{code, end, kill, stderr, stdout, until};
+    use crate::command::{end, signal_both, stdout, until};
     use std::sync::OnceLock;
-    use std::time::Duration;
 
-    /// The process that the test has started. Its child, the keeper, makes the requests.
+    /// The process that the test has started.
     static FRONT: OnceLock<u32> = OnceLock::new();
-    fn signal_both(signal: &str) {
-        let id = FRONT.get().expect("started");
-        let keeper = std::fs::read_to_string(format!("/proc/{id}/task/{id}/children"));
-        assert!(kill(signal, &format!("{id} {}", keeper.expect("it lives"))));
-    }
 
     let server = Server::start(|request| {
         if request.kind.is_acquire() {
-            signal_both("STOP");
+            signal_both(*FRONT.get().expect("started"), "STOP");
         }
         Act::Grant(41)
     })
@@ -109,7 +107,7 @@ async fn a_waiter_was_stopped_for_its_whole_lease() {
 
     until("the acquire", || !server.requests().is_empty()).await;
     tokio::time::sleep(Duration::from_secs(1)).await;
-    signal_both("CONT");
+    signal_both(child.id(), "CONT");
 
     let output = end(child).await;
     assert_eq!((code(&output), stdout(&output)), (75, ""), "{output:?}");
@@ -207,6 +205,49 @@ async fn the_peer_is_not_the_expected_server() {
     );
 }
 
+/// HAProxy does this while it retries a server that is down.
+#[tokio::test]
+async fn a_proxy_closes_the_connection_after_a_wait() {
+    let listener = TcpListener::bind("127.0.0.1:0").await.expect("a free port");
+    let address = listener.local_addr().expect("bound");
+    tokio::spawn(async move {
+        while let Ok((stream, _)) = listener.accept().await {
+            tokio::spawn(async {
+                tokio::time::sleep(Duration::from_secs(2)).await;
+                drop(stream);
+            });
+        }
+    });
+
+    let message = failure(address, &[], &[]).await;
+    assert!(message.starts_with("69: ") && message.contains(SENT_NOTHING), "{message}");
+}
+
+#[tokio::test]
+async fn the_first_word_of_the_command_is_not_a_program() {
+    const OPTION: &str = "the first word after -- must be a program, so put ticketing's options";
+    const ASSIGNMENT: &str = "to set a variable, set it before you run ticketing, or write -- env";
+    const SEARCH: &str = "check its name and PATH";
+
+    let server = Server::start(|_| Act::Grant(41)).await;
+    let too_long = format!("KEY={}", "secret".repeat(50));
+    for (word, expected, shown, remedy) in [
+        ("--wait", 127, "--wait", OPTION),
+        ("--url=ticketing://secret@host", 127, "--url=...", OPTION),
+        ("MODE=secret", 127, "MODE=...", ASSIGNMENT),
+        ("MODE=top secret ./job.sh", 127, "MODE=...", ASSIGNMENT),
+        (&too_long, 126, "KEY=...", ASSIGNMENT),
+        ("cd /srv && MODE=secret ./job.sh", 127, "cd /srv && MODE=...", SEARCH),
+        ("/no/year=2027/job.sh", 127, "/no/year=2027/job.sh", SEARCH),
+    ] {
+        let output = output(ticketing(server.address, &["lock", "k", "--", word, "true"])).await;
+        let message = stderr(&output);
+        assert_eq!(code(&output), expected, "{message}");
+        assert!(message.starts_with(&format!("ticketing: cannot run {shown}: ")), "{message}");
+        assert!(message.contains(remedy) && !message.contains("secret"), "{message}");
+    }
+}
+
 #[tokio::test]
 async fn the_tls_handshake_fails() {
     let (authority, other) = (Authority::new("ours"), Authority::new("theirs"));
@@ -218,6 +259,10 @@ async fn the_tls_handshake_fails() {
     let right = authority.server("127.0.0.1", version).await;
     let misnamed = authority.server("other.example", version).await;
     let own = authority.server_with_its_own(version).await;
+    let still_connecting = format!(
+        "{SENT_NOTHING}; the wait ended while the connection was still being made, so wait longer \
+         if the server is far away"
+    );
     tokio::join!(
         hindered(
             plain,
@@ -225,13 +270,7 @@ async fn the_tls_handshake_fails() {
             "did not answer with TLS; if it is the client port of a server without TLS, leave out \
              --tls and --tls-ca (TICKETING_TLS, TICKETING_TLS_CA)"
         ),
-        hindered(
-            right,
-            &[],
-            "accepted the connection but sent nothing; add --tls-ca PATH or --tls system if the \
-             server has TLS, or else check the port, and any proxy or service mesh that waits for \
-             the client's first byte"
-        ),
+        hindered(right, &[], &still_connecting),
         unreachable(
             misnamed,
             &with_ours,
@@ -254,17 +293,24 @@ async fn the_tls_handshake_fails() {
     let untrusted = async |flags: &[&str], remedy: &str| {
         let expected = format!(
             "69: ticketing: no server could be reached: the certificate of ADDRESS is from a CA \
-             that this client doesn't trust; {remedy}"
+             that this client doesn't trust; {remedy}; also check that the server sends any \
+             intermediate certificate"
         );
         fails(right, flags, &system, &expected).await;
     };
+    let check = |option| {
+        format!(
+            "check the file that {option} names, and restart this program if that file has changed"
+        )
+    };
+    let (check_flag, check_url) = (check("--tls-ca (TICKETING_TLS_CA)"), check("ca="));
     let urls = [["--url", &url], ["--url", &with_query], ["--url", &with_ca]];
     tokio::join!(
         untrusted(&["--tls", "system"], "use --tls-ca PATH instead of --tls"),
-        untrusted(&with_theirs, "check the file that --tls-ca (TICKETING_TLS_CA) names"),
+        untrusted(&with_theirs, &check_flag),
         untrusted(&urls[0], "add ?ca=PATH to the URL"),
         untrusted(&urls[1], "add &ca=PATH to the URL"),
-        untrusted(&urls[2], "check the file that ca= names"),
+        untrusted(&urls[2], &check_url),
     );
 
     let empty = [("SSL_CERT_FILE", "/dev/null"), ("SSL_CERT_DIR", "")];

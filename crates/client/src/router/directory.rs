@@ -1,13 +1,14 @@
 //! What a broker knows about its addresses: their slots, and why they are not connected.
 
-use crate::error::{Error, Hindrance};
+use crate::error::{Error, Hindrance, SLOW_NETWORK_ADVICE};
 use crate::limits::STEP_SLOW;
 use crate::time::clock::{self, Instant};
 
 /// The message for a connection without TLS on which no byte of the hello has arrived.
 pub(crate) const SENT_NOTHING: &str = "the server accepted the connection but sent nothing; use \
     ticketings:// if the server has TLS, or else check the port, and any proxy or service mesh \
-    that waits for the client's first byte";
+    that waits for the client's first byte; if this address is a proxy, the server behind it may be \
+    down";
 /// The message for a connection that closes after the hello but before the authentication result.
 pub(crate) const NO_VERDICT: &str = "handshake: the server closed the connection without a result; \
     it has reached its connection limit or is stopping: check its log";
@@ -201,7 +202,8 @@ impl Entry {
             // `NO_VERDICT` means that this server has sent a hello before, so don't suggest that it
             // expects TLS.
             (Step::Hello, Some(NO_VERDICT)) | (Step::Other | Step::Ending(_), Some(_)) => None,
-            (Step::Hello, _) => Some(SENT_NOTHING.into()),
+            (Step::Hello, None) => Some(format!("{SENT_NOTHING}{SLOW_NETWORK_ADVICE}")),
+            (Step::Hello, Some(_)) => Some(SENT_NOTHING.into()),
         }
     }
 

@@ -75,6 +75,13 @@ pub(crate) fn kill(signal: &str, process: &str) -> bool {
         .success()
 }
 
+/// Signals both processes of a `ticketing lock`: the front with this id, and its child, the keeper,
+/// which makes the requests.
+pub(crate) fn signal_both(front: u32, signal: &str) {
+    let keeper = std::fs::read_to_string(format!("/proc/{front}/task/{front}/children"));
+    assert!(kill(signal, &format!("{front} {}", keeper.expect("it lives"))));
+}
+
 pub(crate) fn code(output: &Output) -> i32 {
     output.status.code().unwrap_or_else(|| panic!("{output:?}"))
 }
