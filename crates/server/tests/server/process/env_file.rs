@@ -131,6 +131,7 @@ fn text_that_is_no_secret_is_warned_of_in_the_log_the_check_and_the_status() {
         ("TICKETING_TOKEN=\"s3cr3t-shop-${SECRET}\"", token),
         ("TICKETING_STATE_DIR=HOME/${NODE}", "a.env, line 2: TICKETING_STATE_DIR: the path "),
         ("TICKETING_TOKEN_FILE=HOME/key.pem", "key.pem: line 1: this looks like a PEM file"),
+        ("DB_PASSWORD=\"s3cr3t\"TICKETING_DURABLE=true", "a.env, line 2: a setting is part of"),
         ("TICKETING_DURABLE", "a.env, line 2: TICKETING_DURABLE has no value"),
     ] {
         for report in reports(&format!("OTHER=1\n{line}")) {
