@@ -2,6 +2,8 @@
 //!
 //! The table doesn't count keys per client, because that would slow down every request. Instead,
 //! this module scans the table in batches, and only while acquires are being refused.
+//!
+//! If waiters have taken the room, no holder is at fault, so none is named.
 
 use super::Shared;
 use super::scan::{Pause, Scan};
@@ -15,8 +17,10 @@ use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use ticketing_auth::visible;
-use ticketing_engine::requests::BusyLimit;
 use ticketing_engine::requests::sessions::clients::ClientInfo;
+use ticketing_engine::requests::{BusyCounts, BusyLimit};
+use ticketing_lock_core::LockTable;
+use ticketing_wire_codec::limits::SET_KEY_COUNT_MAX;
 use tokio::time::sleep;
 use tracing::warn;
 
@@ -78,18 +82,25 @@ impl MostKeys {
 /// Periodically finds and logs the holder with the most keys while acquires are being refused at
 /// the key or memory limit. Never returns.
 pub(crate) async fn watch(shared: Arc<Shared>) {
-    let mut refusal_count = 0;
+    let mut earlier = BusyCounts::default();
     let mut valid_until = shared.now();
     let limit: WarningLimit = WarningLimit::default();
     loop {
         sleep(REFUSAL_LOOK_PAUSE).await;
         let busy = shared.counters().busy;
         let now = shared.now();
-        let total = busy.get(BusyLimit::Keys).count + busy.get(BusyLimit::Memory).count;
-        if std::mem::replace(&mut refusal_count, total) == total {
+        let before = std::mem::replace(&mut earlier, busy);
+        let is_reached = |limit: &BusyLimit| busy.get(*limit).count > before.get(*limit).count;
+        let reached: Vec<_> =
+            [BusyLimit::Keys, BusyLimit::Memory].into_iter().filter(is_reached).collect();
+        if reached.is_empty() {
             if now >= valid_until {
                 *shared.most_keys.lock() = None;
             }
+            continue;
+        }
+        if reached.into_iter().all(|limit| waiters_advice(&shared, limit).is_some()) {
+            *shared.most_keys.lock() = None;
             continue;
         }
 
@@ -103,6 +114,29 @@ pub(crate) async fn watch(shared: Arc<Shared>) {
         *shared.most_keys.lock() = found;
         sleep(MOST_KEYS_PAUSE).await;
     }
+}
+
+/// What to tell the operator if waiters have taken most of the room under `limit`. `None` if the
+/// limit's usual advice applies.
+pub(super) fn waiters_advice(shared: &Shared, limit: BusyLimit) -> Option<&'static str> {
+    // Waiters only add keys by waiting for sets. The table doesn't count held keys, so assume that
+    // every grant is a full set.
+    let have_most_keys =
+        |table: &LockTable| table.key_count() / 2 > table.grant_count() * SET_KEY_COUNT_MAX;
+
+    shared.read_locks(|table, _, _| match limit {
+        BusyLimit::Keys if have_most_keys(table) => Some(
+            "the number of keys in use has reached TICKETING_MAX_KEYS, mostly because of waiting \
+             requests; raise it, or find the longest queues with `ticketing-server locks --sort \
+             waiters`",
+        ),
+        BusyLimit::Memory if table.waiter_count() > table.grant_count() => Some(
+            "the memory for locks is used up, mostly by waiting requests; raise the server's \
+             memory limit (the log shows which one applies), or find the longest queues with \
+             `ticketing-server locks --sort waiters`",
+        ),
+        _ => None,
+    })
 }
 
 /// Counts the keys of each party. The scan doesn't stop the table from shrinking, which is urgent

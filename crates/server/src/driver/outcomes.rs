@@ -5,6 +5,7 @@
 use super::Shared;
 use super::engines::either;
 use super::most_connections::MostConnections;
+use super::most_keys::waiters_advice;
 use super::warning_limit::WarningLimit;
 use crate::limits::{REFUSAL_LOG_PAUSE, REFUSAL_LOOK_PAUSE};
 use crate::log_targets;
@@ -266,7 +267,10 @@ impl Shared {
         for limit in BusyLimit::ALL {
             let BusyCount { count, last } = busy.get(limit);
             let peer = last.and_then(|session| self.peer(session));
-            self.outcomes.set(limit.into(), count, peer, &limit);
+            match waiters_advice(self, limit) {
+                Some(advice) => self.outcomes.set(limit.into(), count, peer, &advice),
+                None => self.outcomes.set(limit.into(), count, peer, &limit),
+            }
         }
 
         let ForeignKeys { count, last, key } =

@@ -2,8 +2,9 @@
 
 use super::locks::{Rig, address};
 use super::rig::run;
-use crate::support::{Client, acquire, connect, eventually, id};
+use crate::support::{Client, acquire, acquire_set, connect, eventually, id};
 use serde_json::Value;
+use ticketing_server::limits::REFUSAL_LOOK_PAUSE;
 use ticketing_wire_codec::{ErrorCode, Reply};
 
 /// It would clear a terminal, forge a line of the log or the status, and reverse what follows.
@@ -115,6 +116,69 @@ fn a_full_table_is_blamed_on_the_client_with_most_keys() {
     let mut nameless = [rig.client()];
     let (_, status) = fill(&rig, &mut nameless, rig.client());
     assert_eq!(status["most_keys_client"], address(&nameless[0]));
+}
+
+/// Checks that the refusals at this limit are blamed on waiters, and not on any holder.
+fn assert_waiters_are_blamed(rig: &Rig, limit: &str) {
+    let line = rig.logged(limit);
+
+    // By now, the search for a holder would have finished.
+    std::thread::sleep(2 * REFUSAL_LOOK_PAUSE);
+    let status = rig.run(&["status"]).output;
+    assert!(status.starts_with("mode ") && !status.contains("most_keys"), "{status}");
+    assert!(!rig.log().contains("has most keys"), "{}", rig.log());
+    assert!(line.contains("waiting requests") && !line.contains("releasing"), "{line}");
+}
+
+#[test]
+fn no_holder_is_blamed_if_waiters_have_used_up_the_memory() {
+    let rig = Rig::with(&["--memory-limit", "32M"]);
+    let mut neighbour = rig.client().named("neighbour");
+    let keys: Vec<_> = (0..200).map(|number| format!("k{number}")).collect();
+    for (request, key) in (2..).zip(&keys) {
+        neighbour.take(request, key, 250);
+    }
+
+    // The last request of each client doesn't wait, so every client gets a reply.
+    let waits = (1..).zip(keys.iter().cycle().take(1_000));
+    let mut frames: Vec<_> = waits.flat_map(|(id, key)| acquire(id, 250, 9, key)).collect();
+    frames.extend(acquire(1_001, 0, 9, "k0"));
+    let mut crowd = Vec::new();
+    eventually("the memory is used up", || {
+        let mut client = rig.client();
+        client.send(&frames);
+        let reply = client.receive();
+        crowd.push(client);
+        matches!(reply, Reply::Busy { .. })
+    });
+
+    assert_waiters_are_blamed(&rig, "the memory for locks is used up");
+}
+
+#[test]
+fn no_holder_is_blamed_if_waiting_sets_have_used_up_the_keys() {
+    let rig = Rig::with(&["--max-keys", "50"]);
+    let (mut neighbour, mut crowd) = (rig.client().named("neighbour"), rig.client());
+    neighbour.take(2, "a", 250);
+    for request in 1..=50 {
+        crowd.send(&acquire_set(request, 250, 9, &["a", &format!("b{request}")]));
+    }
+    assert_eq!(crowd.receive(), Reply::Busy { request_id: id(50) });
+
+    assert_waiters_are_blamed(&rig, "has reached TICKETING_MAX_KEYS");
+}
+
+#[test]
+fn waiters_for_held_keys_do_not_excuse_the_holder_at_the_key_limit() {
+    let rig = Rig::with(&["--max-keys", "1"]);
+    let (mut holder, mut crowd) = (rig.client().named("holder"), rig.client());
+    holder.take(2, "a", 250);
+    crowd.send(&(1..=100).flat_map(|id| acquire(id, 250, 9, "a")).collect::<Vec<_>>());
+    crowd.send(&acquire(101, 0, 9, "b"));
+    assert_eq!(crowd.receive(), Reply::Busy { request_id: id(101) });
+
+    assert!(rig.logged("has most keys").contains(r#"keys=1 name="holder""#));
+    assert!(rig.logged("answered Busy").contains("not releasing their locks"));
 }
 
 #[test]

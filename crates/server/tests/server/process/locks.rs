@@ -37,10 +37,14 @@ impl Rig {
         self.home.path().join("admin")
     }
 
+    pub(super) fn log(&self) -> String {
+        std::fs::read_to_string(self.home.path().join("log")).expect("text")
+    }
+
     /// Waits for a line of the log with these words.
     pub(super) fn logged(&self, words: &str) -> String {
         let find = || {
-            let log = std::fs::read_to_string(self.home.path().join("log")).expect("text");
+            let log = self.log();
             let mut lines = log.split_inclusive('\n');
             lines.find(|line| line.contains(words) && line.ends_with('\n')).map(str::to_owned)
         };
