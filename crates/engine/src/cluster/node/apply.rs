@@ -60,6 +60,7 @@ impl AsLeader<'_> {
             }
             (Event::TimedOut { .. }, _) => Answered::Waiter,
             (Event::Refused { owner, reason }, Cause::Acquire) => {
+                mark!(TableRefuses);
                 if let Some(limit) = BusyLimit::of(reason)
                     && sessions.is_open(owner.session)
                 {

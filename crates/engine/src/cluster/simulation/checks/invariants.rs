@@ -157,6 +157,11 @@ impl Records {
         self.ended.push(held);
     }
 
+    /// Whether a client has received this token, and has stopped relying on it.
+    pub(crate) fn has_ended(&self, token: u64) -> bool {
+        self.ended.iter().rev().any(|held| held.token == token)
+    }
+
     /// Checks every key, including the locks still held.
     pub(crate) fn check<'a>(&'a self, holding: impl Iterator<Item = &'a Held>) {
         let all: Vec<_> = self.ended.iter().chain(holding).collect();

@@ -3,6 +3,7 @@
 pub(super) mod ambushes;
 mod endings;
 mod flood;
+mod forced_releases;
 mod freezes;
 mod impostors;
 mod operator;

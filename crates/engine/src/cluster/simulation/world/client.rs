@@ -347,6 +347,19 @@ impl Client {
         ClientAction::Send(slot, frame.expect("valid").to_vec())
     }
 
+    /// Stops the work under the lock with this token, if the client has it and no open request. The
+    /// client neither releases nor renews that lock afterwards.
+    pub(crate) fn stop_holding(&mut self, token: u64, now: u64) {
+        if let Activity::Holding { mut held } = self.activity.clone()
+            && held.token == token
+        {
+            self.tell(now, || format!("is stopped while it holds {}", held.name()));
+            held.until = held.until.min(now);
+            self.ended.push(held);
+            self.activity = Activity::Idle;
+        }
+    }
+
     /// Notes that a new connection was opened for the next request.
     pub(crate) fn connected(&mut self, slot: u8, session: SessionId) {
         self.sessions[usize::from(slot)] = Some(session);

@@ -48,6 +48,8 @@ pub(crate) enum Event {
         incarnation: Incarnation,
         group: GroupId,
         message: Box<Message>,
+        /// How long the rest of the transfer takes. It has its own connection, so frames overtake it.
+        duration: u64,
     },
     SnapshotEnd {
         slot: u8,
@@ -69,6 +71,8 @@ pub(crate) enum Event {
         to: u8,
     },
     Fault,
+    /// The operator looks for a lock to free.
+    ForcedRelease,
     /// The next crash of a crash loop.
     CrashLoop {
         slot: u8,

@@ -84,6 +84,20 @@ impl Process {
         });
     }
 
+    /// Takes a step of shrinking the lock table, which moves its requests.
+    pub(crate) fn shrink_table(&mut self) {
+        if let Some(Member { replica, .. }) = self.view_mut().member {
+            let slot_count = 2 + replica.table().node_count() / 8;
+            replica.table_mut().shrink_by(slot_count);
+        }
+    }
+
+    pub(crate) fn slow_down_exports(&mut self) {
+        if let Some(Member { replica, .. }) = self.view_mut().member {
+            replica.slow_down_snapshots();
+        }
+    }
+
     /// The time on the process's own clock.
     pub(crate) fn local(&self, now: u64) -> Instant {
         Instant::from_nanos((now - self.started_at) * 10 * self.rate)

@@ -15,7 +15,7 @@ use crate::peer::ids::Incarnation;
 use crate::peer::version::Version;
 use crate::requests::Engine;
 use std::collections::BTreeMap;
-use ticketing_lock_core::{Instant, TableLimits};
+use ticketing_lock_core::Instant;
 
 /// A process that cannot start is started again after this time, in microseconds.
 const RETRY_MICROSECONDS: u64 = 500_000;
@@ -50,7 +50,7 @@ impl Simulation {
         };
         let settings = NodeSettings {
             bootstrap,
-            table: TableLimits { key_count_max: 100_000, waiters_per_key_max: 100 },
+            table: self.next_limits(),
             hash_seed: [7; 16],
             seed: self.seed ^ self.incarnations << 8,
         };
