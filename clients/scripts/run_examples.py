@@ -31,6 +31,8 @@ BUILT_SERVER = Path(__file__).resolve().parents[2] / "target/debug/ticketing-ser
 SERVER = Path(os.environ.get("CONFORMANCE_SERVER", BUILT_SERVER)).resolve()
 #: Without the caller's own settings for servers.
 ENVIRONMENT = {name: text for name, text in os.environ.items() if not name.startswith("TICKETING_")}
+#: The admin socket of a single server, in its directory.
+SINGLE_ADMIN_SOCKET = "single.sock"
 
 MARK = "<!-- run"
 BLOCK = re.compile(
@@ -92,7 +94,7 @@ def wait_until_ready(process: subprocess.Popen[str], admin: str) -> None:
 
 def start_single(stack: ExitStack, directory: Path) -> Service:
     """Start a single server without a token that allows long holds."""
-    admin = str(directory / "single.sock")
+    admin = str(directory / SINGLE_ADMIN_SOCKET)
     settings = {"TICKETING_LISTEN": "127.0.0.1:0", "TICKETING_ADMIN_SOCKET": admin}
     process = stack.enter_context(server(settings | {"TICKETING_LONG_HOLDS": "true"}))
     wait_until_ready(process, admin)
