@@ -7,8 +7,8 @@ use crate::time::clock::{self, Instant};
 /// The message for a connection without TLS on which no byte of the hello has arrived.
 pub(crate) const SENT_NOTHING: &str = "the server accepted the connection but sent nothing; use \
     ticketings:// if the server has TLS, or else check the port, and any proxy or service mesh \
-    that waits for the client's first byte; if this address is a proxy, the server behind it may be \
-    down";
+    that waits for the client's first byte; if this address is a proxy, the server behind it may \
+    be down";
 /// The message for a connection that closes after the hello but before the authentication result.
 pub(crate) const NO_VERDICT: &str = "handshake: the server closed the connection without a result; \
     it has reached its connection limit or is stopping: check its log";
