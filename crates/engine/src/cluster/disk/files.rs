@@ -58,6 +58,10 @@ pub trait Files: Sized {
     /// again: the OS may have dropped the changes, and would report success for a second sync.
     fn sync(&mut self, file: FileId) -> io::Result<()>;
 
+    /// Advises the system to drop the file's synced pages from its cache. The content stays the
+    /// same.
+    fn drop_cache(&mut self, _file: FileId) {}
+
     /// Atomically replaces the file with one that contains `bytes`. The replacement is durable only
     /// after [`Self::sync_directory`].
     fn replace(&mut self, file: FileId, bytes: &[u8]) -> io::Result<()>;

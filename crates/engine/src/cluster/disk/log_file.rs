@@ -187,6 +187,11 @@ impl Writer {
             self.buffer = Vec::new();
         }
         written.and_then(|()| files.sync(file))?;
+        if filled > self.filled[place.side as usize] {
+            // Linux may cache the zeros as one large folio, and would then count all of it as
+            // written for each record.
+            files.drop_cache(file);
+        }
         if base.is_some() {
             self.space.set_first_sequence(files, self.sequence)?;
         }

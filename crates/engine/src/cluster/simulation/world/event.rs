@@ -48,7 +48,7 @@ pub(crate) enum Event {
         incarnation: Incarnation,
         group: GroupId,
         message: Box<Message>,
-        /// How long the rest of the transfer takes. It has its own connection, so frames overtake it.
+        /// How long the rest of the transfer takes. Frames overtake it, on their own connection.
         duration: u64,
     },
     SnapshotEnd {
