@@ -100,6 +100,10 @@ impl Files for DurableFiles {
         self.log.sync(file)
     }
 
+    fn drop_cache(&mut self, file: FileId) {
+        self.log.drop_cache(file);
+    }
+
     fn replace(&mut self, file: FileId, bytes: &[u8]) -> io::Result<()> {
         self.log.replace(file, bytes)
     }

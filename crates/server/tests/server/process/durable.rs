@@ -110,6 +110,30 @@ fn locks_and_long_holds_go_on_after_a_kill_and_the_first_request_is_served() {
     }
 }
 
+/// Linux counts a whole folio as written if any part of it changes, and on some file systems the
+/// log's zero fill creates large folios.
+#[test]
+fn a_lock_is_not_counted_as_a_large_write() {
+    const LOCK_COUNT: u64 = 800;
+    /// Two records, their zero fill, and ample room for the file system's own writes.
+    const LOCK_SIZE_BYTES_MAX: u64 = 150_000;
+
+    let home = Home::new();
+    let server = home.start(DURABLE);
+    let mut client = Client::open(server.address());
+    client.take(1, "first", 250);
+    let Some(before) = server.written_bytes() else { return };
+
+    for _ in 0..LOCK_COUNT {
+        let token = client.take(2, "k", 250);
+        client.send(&release(3, token, "k"));
+        assert_eq!(client.receive(), Reply::Released { request_id: id(3) });
+    }
+
+    let size_bytes = (server.written_bytes().expect("counted") - before) / LOCK_COUNT;
+    assert!(size_bytes < LOCK_SIZE_BYTES_MAX, "{size_bytes} bytes for each lock");
+}
+
 #[test]
 fn a_graceful_stop_answers_the_waiters_and_lets_the_setting_change() {
     let home = Home::new();

@@ -186,6 +186,13 @@ impl Server {
         self.process.peak_resident_bytes().expect("it runs")
     }
 
+    /// The bytes that Linux counts as written to disk by the process, which `iotop` shows. `None`
+    /// if the kernel doesn't count them.
+    pub(crate) fn written_bytes(&self) -> Option<u64> {
+        let text = std::fs::read_to_string(format!("/proc/{}/io", self.process.id())).ok()?;
+        text.lines().find_map(|line| line.strip_prefix("write_bytes: ")?.parse().ok())
+    }
+
     /// The number of threads with this name.
     pub(crate) fn thread_count(&self, name: &str) -> usize {
         let tasks = std::fs::read_dir(format!("/proc/{}/task", self.process.id()));
