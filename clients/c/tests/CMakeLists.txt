@@ -19,7 +19,7 @@ foreach(name unit blocking broker burst cancel client_name dev dial events hold 
   add_test(NAME ${name} COMMAND test-${name})
 endforeach()
 target_compile_definitions(test-unit PRIVATE CERTIFICATES="${CMAKE_CURRENT_SOURCE_DIR}/../../../vectors/inputs/certificates")
-foreach(name blocking hold lease line wait)
+foreach(name blocking hold lease line wait withdrawal)
   target_sources(test-${name} PRIVATE clocks.c)
   target_link_options(test-${name} PRIVATE -Wl,--wrap=clock_gettime)
 endforeach()

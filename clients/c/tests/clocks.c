@@ -21,10 +21,14 @@ int __wrap_clock_gettime(clockid_t clock, struct timespec *time) {
 }
 // NOLINTEND(bugprone-reserved-identifier)
 
-void skip_time(pair *pair, int64_t time) {
-    pthread_mutex_lock(&pair->broker->lock);
+void skip_time_locked(pair *pair, int64_t time) {
     __atomic_add_fetch(&skipped, time, __ATOMIC_RELAXED);
     loop_wake(pair->broker);
+}
+
+void skip_time(pair *pair, int64_t time) {
+    pthread_mutex_lock(&pair->broker->lock);
+    skip_time_locked(pair, time);
     pthread_mutex_unlock(&pair->broker->lock);
 }
 

@@ -2,7 +2,12 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "peers.h"
+#include "broker.h"
+#include "clocks.h"
+
+/* A pause that outlasts the wait of TIMES and its answer grace. */
+#define LONG_PAUSE MS(60000)
+#define RECONNECT_TIME_MS 10000
 
 static void expect_release(pair *pair, char answer) {
     received release = next_release(pair);
@@ -122,6 +127,80 @@ static void a_lost_acquire_is_indeterminate_if_the_server_is_older(void **state)
     end(&pair);
 }
 
+/* Starts a plain or a long wait, and answers its first probe. Returns the acquire. */
+static received waiting(pair *pair, int is_long_wait, call *call) {
+    if (is_long_wait) {
+        start_long_wait(pair, TIMES.wait_ms / 1000, call, NULL);
+    } else {
+        start_acquire(pair, &TIMES, call, NULL);
+    }
+    received acquire = next_request(pair);
+
+    skip_time(pair, PROBE_INTERVAL);
+    received probe = next_probe(pair, &acquire);
+    reply_to(pair, &probe, 'R');
+    return acquire;
+}
+
+static void *close_broker(void *broker) {
+    ticketing_broker_close(broker);
+    return NULL;
+}
+
+/* Closes a broker that has lost both connections. It must reconnect and withdraw the acquire first. */
+static void expect_withdrawal_during_close(pair *pair, const received *acquire) {
+    pthread_t closer;
+    assert_int_equal(pthread_create(&closer, NULL, close_broker, pair->broker), 0);
+
+    struct pollfd listener = {pair->listener, POLLIN, 0};
+    assert_int_equal(poll(&listener, 1, RECONNECT_TIME_MS), 1);
+    pair->peers[0].fd = accept_peer(pair->listener, PEER_COUNT);
+    received withdrawal = next_withdrawal(pair, acquire);
+    reply_to(pair, &withdrawal, 'R');
+
+    pthread_join(closer, NULL);
+    end(pair);
+}
+
+static void lose_during_pause(int is_long_wait) {
+    pair pair = connect_pair();
+    call call;
+    received acquire = waiting(&pair, is_long_wait, &call);
+
+    pthread_mutex_lock(&pair.broker->lock);
+    lose(&pair, 0);
+    lose(&pair, 1);
+    skip_time_locked(&pair, LONG_PAUSE);
+    pthread_mutex_unlock(&pair.broker->lock);
+
+    assert_int_equal(outcome_of(&call), TICKETING_ERROR_INDETERMINATE);
+    expect_withdrawal_during_close(&pair, &acquire);
+}
+
+static void close_waits_for_the_withdrawal_of_a_paused_wait(void **state) {
+    (void)state;
+    lose_during_pause(0);
+}
+
+static void close_waits_for_the_withdrawal_of_a_paused_long_wait(void **state) {
+    (void)state;
+    lose_during_pause(1);
+}
+
+static void close_waits_for_the_withdrawal_if_the_loss_shows_only_after_the_error(void **state) {
+    (void)state;
+    pair pair = connect_pair();
+    call call;
+    received acquire = waiting(&pair, 0, &call);
+
+    skip_time(&pair, LONG_PAUSE);
+    assert_int_equal(outcome_of(&call), TICKETING_ERROR_INDETERMINATE);
+
+    lose(&pair, 0);
+    lose(&pair, 1);
+    expect_withdrawal_during_close(&pair, &acquire);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_cancelled_acquire_is_withdrawn_once),
@@ -130,6 +209,9 @@ int main(void) {
         cmocka_unit_test(an_acquire_goes_on_after_silence_in_the_middle_of_an_answer),
         cmocka_unit_test(a_lost_acquire_is_withdrawn_and_sent_again),
         cmocka_unit_test(a_lost_acquire_is_indeterminate_if_the_server_is_older),
+        cmocka_unit_test_teardown(close_waits_for_the_withdrawal_of_a_paused_wait, reset_clocks),
+        cmocka_unit_test_teardown(close_waits_for_the_withdrawal_of_a_paused_long_wait, reset_clocks),
+        cmocka_unit_test_teardown(close_waits_for_the_withdrawal_if_the_loss_shows_only_after_the_error, reset_clocks),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
