@@ -7,7 +7,7 @@
 
 #include "entry.h"
 
-#define STILL_CONNECTING "the wait ended while the connection was still being made; wait longer"
+#define STILL_CONNECTING "the wait ended while the connection was still being made"
 #define CONNECTION_REFUSED "connection refused; check that the server is running"
 
 const char *failure_of_errno(int error) {
@@ -88,19 +88,19 @@ static const char *stuck(const connection *connection) {
         return awaits_first_byte && strcmp(connection->failure, NO_VERDICT) != 0 ? NO_HELLO : NULL;
     }
     if (awaits_first_byte) {
-        return NO_HELLO;
+        return NO_HELLO "; " STILL_CONNECTING ", so wait longer if the server is far away";
     }
     if (connection->state == CONNECTION_CONNECTING) {
-        return "no answer yet; " STILL_CONNECTING ", or check the address";
+        return "no answer yet; " STILL_CONNECTING "; wait longer, or check the address";
     }
     int is_in_handshake = connection->state > CONNECTION_CONNECTING && connection->state < CONNECTION_UP;
-    return is_in_handshake ? "no answer yet; " STILL_CONNECTING : NULL;
+    return is_in_handshake ? "no answer yet; " STILL_CONNECTING "; wait longer" : NULL;
 }
 
 static const char *reason_of(const connection *connection) {
     const char *reason = stuck(connection);
     reason = reason != NULL ? reason : connection->failure;
-    return reason != NULL ? reason : "no answer yet; " STILL_CONNECTING;
+    return reason != NULL ? reason : "no answer yet; " STILL_CONNECTING "; wait longer";
 }
 
 /* Adds the address and its reason, unless the text has them. */

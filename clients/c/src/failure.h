@@ -7,7 +7,8 @@
 /* The reason if a connection without TLS has received no byte. In this protocol, the server speaks first. */
 #define NO_HELLO                                                                                                       \
     "the server accepted the connection but sent nothing; use ticketings:// if the server has TLS, or else check "     \
-    "the port, and any proxy or service mesh that waits for the client's first byte"
+    "the port, and any proxy or service mesh that waits for the client's first byte; if this address is a proxy, "     \
+    "the server behind it may be down"
 
 /* For users who write user:password in the URL, as they do for other services. */
 #define COLON_HINT "in a URL, a colon before the @ is part of the token: write ticketing://TOKEN@HOST"

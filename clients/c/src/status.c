@@ -49,7 +49,9 @@ static const struct {
                                    "no memory, thread or file descriptor is available; free some and try again"},
     [TICKETING_ERROR_LEASE_ENDED] = {"LeaseEnded",
                                      "the lease ended before the work did, so another client may have held the key; "
-                                     "if the work needs more time, ask for a longer lease or hold"},
+                                     "if the work needs more time, ask for a longer lease or hold; "
+                                     "if a long hold ended early, a renewal failed or an operator freed it, "
+                                     "so look for the key in the server's log"},
     [TICKETING_ERROR_HOLD_REFUSED] = {"HoldRefused",
                                       "the server does not allow long holds; start it, or every node of a "
                                       "cluster, with --long-holds or TICKETING_LONG_HOLDS=true. "

@@ -1,6 +1,7 @@
 /* Tests what the library says about failures. ticketing-server is on the PATH. */
 #include <arpa/inet.h>
 #include <errno.h>
+#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -20,7 +21,12 @@
 #define TEXT_SIZE_BYTES 2048
 #define NO_HELLO_TEXT                                                                                                  \
     "the server accepted the connection but sent nothing; use ticketings:// if the server has TLS, or else check "     \
-    "the port, and any proxy or service mesh that waits for the client's first byte"
+    "the port, and any proxy or service mesh that waits for the client's first byte; if this address is a proxy, "     \
+    "the server behind it may be down"
+#define FIRST_ATTEMPT_TEXT                                                                                             \
+    "; the wait ended while the connection was still being made, so wait longer if the server is far away"
+#define HOLD_LEASE_SECONDS 3
+#define HOLD_MAX_SECONDS 3600
 
 /* NOLINTBEGIN(bugprone-reserved-identifier): the linker chooses these names. */
 int __real_connect(int fd, const struct sockaddr *address, socklen_t size);
@@ -103,20 +109,21 @@ static void fixed_texts_state_the_fact_and_one_step(void **state) {
                         "timed out waiting for the lock; ticketing-server locks shows who holds the key");
     assert_string_equal(ticketing_strerror(TICKETING_ERROR_LEASE_ENDED),
                         "the lease ended before the work did, so another client may have held the key; "
-                        "if the work needs more time, ask for a longer lease or hold");
+                        "if the work needs more time, ask for a longer lease or hold; if a long hold ended early, "
+                        "a renewal failed or an operator freed it, so look for the key in the server's log");
     assert_string_equal(ticketing_strerror(TICKETING_ERROR_INSUFFICIENT_LEASE),
                         "too little of the lease was left by the time this process could use the lock, as after a "
                         "pause; retry, and ask for a longer lease if it happens again");
     assert_non_null(strstr(ticketing_strerror(TICKETING_ERROR_UNAUTHORIZED), "refused the token, or none was given; "));
 }
 
-static void a_missing_hello_is_the_only_cause(void **state) {
+static void a_missing_hello_may_be_slow_only_during_the_first_attempt(void **state) {
     (void)state;
     ticketing_options *options;
     first_reason reason;
     char expected[TEXT_SIZE_BYTES];
     int listener = listen_as(0, &options);
-    snprintf(expected, sizeof expected, "%s: " NO_HELLO_TEXT, options->endpoints[0].address);
+    snprintf(expected, sizeof expected, "%s: " NO_HELLO_TEXT FIRST_ATTEMPT_TEXT, options->endpoints[0].address);
     ticketing_broker *broker = open_broker(options, &reason);
 
     await_failure(broker, TICKETING_ERROR_NOT_CONNECTED, expected);
@@ -247,23 +254,79 @@ static void an_unknown_ca_names_the_parameter(void **state) {
     assert_non_null(other);
 
     const char *url = ticketing_test_server_url(server);
-    assert_untrusted(url, "", "is from a CA that this client doesn't trust; add the parameter ca=PATH to the URL (");
-    assert_untrusted(url, strchr(ticketing_test_server_url(other), '?'),
-                     "is from a CA that this client doesn't trust; check the file that ca= names (");
+    assert_untrusted(url, "",
+                     "is from a CA that this client doesn't trust; add the parameter ca=PATH to the URL; "
+                     "also check that the server sends any intermediate certificate (");
+    assert_untrusted(
+        url, strchr(ticketing_test_server_url(other), '?'),
+        "is from a CA that this client doesn't trust; check the file that ca= names, and restart this "
+        "program if that file has changed; also check that the server sends any intermediate certificate (");
 
     ticketing_test_server_stop(other);
     ticketing_test_server_stop(server);
 }
 
+/* Takes a long hold on the key "k". `lease_end` gets the status with which the hold ends. */
+static ticketing_ticket *watched_hold(ticketing_broker *broker, call *lease_end) {
+    const ticketing_acquire_options times = {.wait_ms = PATIENCE_MS, .lease_seconds = HOLD_LEASE_SECONDS};
+    ticketing_ticket *ticket = NULL;
+    assert_int_equal(ticketing_hold(broker, "k", &times, HOLD_MAX_SECONDS, &ticket), TICKETING_OK);
+
+    sem_init(&lease_end->ended, 0, 0);
+    assert_int_equal(ticketing_ticket_on_lease_end(ticket, release_ended, lease_end), TICKETING_OK);
+    return ticket;
+}
+
+static void a_hold_that_an_operator_freed_names_that_cause(void **state) {
+    (void)state;
+    ticketing_test_server *server =
+        ticketing_test_server_start(NULL, 1, TICKETING_TEST_TLS | TICKETING_TEST_LONG_HOLDS, NULL, 0);
+    assert_non_null(server);
+    call lease_end;
+    ticketing_ticket *ticket = watched_hold(ticketing_test_server_broker(server), &lease_end);
+
+    /* A test server keeps its admin socket beside its CA file, whose path ends the URL. */
+    const char *ca_file = strrchr(ticketing_test_server_url(server), '=') + 1;
+    char command[TEXT_SIZE_BYTES];
+    snprintf(command, sizeof command, "ticketing-server release k --token %" PRIu64 " --admin-socket '%.*s/admin-0'",
+             ticketing_ticket_token(ticket), (int)(strrchr(ca_file, '/') - ca_file), ca_file);
+    assert_int_equal(system(command), 0);
+
+    assert_non_null(strstr(ticketing_strerror(outcome_of(&lease_end)), "an operator freed it"));
+
+    ticketing_ticket_free(ticket);
+    ticketing_test_server_stop(server);
+}
+
+static void a_hold_whose_renewals_failed_names_that_cause(void **state) {
+    (void)state;
+    ticketing_test_server *server = ticketing_test_server_start(NULL, 1, TICKETING_TEST_LONG_HOLDS, NULL, 0);
+    assert_non_null(server);
+    ticketing_broker *broker = NULL;
+    assert_int_equal(ticketing_broker_from_url(ticketing_test_server_url(server), &broker, NULL, 0), TICKETING_OK);
+    call lease_end;
+    ticketing_ticket *ticket = watched_hold(broker, &lease_end);
+
+    ticketing_test_server_stop(server);
+    assert_non_null(strstr(ticketing_strerror(outcome_of(&lease_end)), "a renewal failed"));
+
+    /* Closing first saves the wait for a release that no server would answer. */
+    ticketing_broker_close(broker);
+    ticketing_ticket_free(ticket);
+    ticketing_broker_free(broker);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(fixed_texts_state_the_fact_and_one_step),
-        cmocka_unit_test(a_missing_hello_is_the_only_cause),
+        cmocka_unit_test(a_missing_hello_may_be_slow_only_during_the_first_attempt),
         cmocka_unit_test(a_prompt_close_is_not_a_missing_hello),
         cmocka_unit_test(only_the_default_address_blames_the_missing_url),
         cmocka_unit_test(the_wrong_mode_says_what_the_server_is),
         cmocka_unit_test(a_refusal_says_whether_there_was_a_token),
         cmocka_unit_test(an_unknown_ca_names_the_parameter),
+        cmocka_unit_test(a_hold_that_an_operator_freed_names_that_cause),
+        cmocka_unit_test(a_hold_whose_renewals_failed_names_that_cause),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

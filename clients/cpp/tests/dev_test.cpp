@@ -5,7 +5,10 @@
 
 #include <atomic>
 #include <cstdlib>
+#include <filesystem>
 #include <future>
+#include <optional>
+#include <thread>
 
 #include <gtest/gtest.h>
 
@@ -103,6 +106,43 @@ TEST(Dev, UnauthorizedSaysThatNoTokenWasGiven) {
     EXPECT_TRUE(message.ends_with(
         ": the server needs a token, and none was given; put it in the URL, as in ticketing://TOKEN@HOST"))
         << message;
+}
+
+// Waits up to 20 s for a long hold to end, and returns the message of its LeaseEnded.
+std::string message_at_end_of(const ticketing::Ticket &ticket) {
+    return message_of<ticketing::LeaseEnded>([&] {
+        for (auto waited = 0ms; waited < 20s; waited += 10ms) {
+            ticket.check_lease();
+            std::this_thread::sleep_for(10ms);
+        }
+    });
+}
+
+TEST(Dev, AHoldThatAnOperatorFreedNamesThatCause) {
+    ticketing::TestServer server(ticketing::TestServerOptions().tls().long_holds());
+    const ticketing::Ticket ticket = server.broker().hold("k", {20s, 3s}, 1h);
+
+    // A test server keeps its admin socket beside its CA file, whose path ends the URL.
+    const std::filesystem::path ca_file = server.url().substr(server.url().rfind('=') + 1);
+    const std::string command = "ticketing-server release k --token " + std::to_string(ticket.token()) +
+                                " --admin-socket '" + (ca_file.parent_path() / "admin-0").string() + "'";
+    ASSERT_EQ(std::system(command.c_str()), 0);
+
+    const std::string message = message_at_end_of(ticket);
+    EXPECT_NE(message.find("an operator freed it"), std::string::npos) << message;
+}
+
+TEST(Dev, AHoldWhoseRenewalsFailedNamesThatCause) {
+    std::optional<ticketing::TestServer> server(std::in_place, ticketing::TestServerOptions().long_holds());
+    ticketing::Broker broker = ticketing::Broker::from_url(server->url());
+    const ticketing::Ticket ticket = broker.hold("k", {20s, 3s}, 1h);
+
+    server.reset();
+    const std::string message = message_at_end_of(ticket);
+    EXPECT_NE(message.find("a renewal failed"), std::string::npos) << message;
+
+    // Closing first saves the wait for a release that no server would answer.
+    broker.close();
 }
 
 TEST(Dev, AMissingOrFailingProgramIsExplained) {
