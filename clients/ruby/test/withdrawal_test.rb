@@ -162,4 +162,47 @@ class WithdrawalTest < Minitest::Test
     assert_predicate world.engine, :closed?
     assert_nil world.timers.next
   end
+
+  # Pauses a waiter until after its answer grace, and runs `steps` as it wakes up: its connections are lost,
+  # its timers fire and its program closes the broker. Returns the world.
+  def wake_up_late(steps, **terms)
+    world = World.single
+    call = world.acquire("k", **terms)
+    @id = world.one[1].request_id
+    world.now += 7
+
+    steps.each do |step|
+      case step
+      when :loss then world.connections.each { |connection| world.cut(connection) }
+      when :timers then world.timers.expire(world.now)
+      when :close then world.engine.close(world.now)
+      end
+    end
+    assert_instance_of IndeterminateError, call.outcome
+    world
+  end
+
+  def test_close_waits_for_a_withdrawal_that_begins_after_the_answer_grace
+    [{ wait: 1 }, { wait_max: 1 }].product(%i[loss timers close].permutation.to_a) do |terms, steps|
+      world = wake_up_late(steps, **terms)
+      world.pass(0.125)
+      refute_predicate world.engine, :closed?, "#{terms} #{steps}"
+
+      world.up(world.connections.first)
+      answer_withdrawal(world, "R")
+      assert_predicate world.engine, :closed?
+    end
+  end
+
+  def test_a_withdrawal_that_begins_after_the_answer_grace_delays_close_for_five_seconds_at_most
+    [{ wait: 1 }, { wait_max: 1 }].each do |terms|
+      world = wake_up_late(%i[loss], **terms)
+      world.pass(4.9)
+      world.engine.close(world.now)
+      refute_predicate world.engine, :closed?
+
+      world.pass(0.2)
+      assert_predicate world.engine, :closed?
+    end
+  end
 end

@@ -10,16 +10,22 @@ module Ticketing
     # `acquire` is the lost Request. `call` is the AcquireCall to tell the result, if one is still waiting.
     def initialize(context, acquire, call = nil)
       @pending = context.pending
+      @timing = context.timing
       @call = call
       keys = [Wire.withdrawal_key(acquire.session.nonce)]
       @attempts = RetryLoop.new(context, self, keys, acquire.id, background: true)
     end
 
+    # After a pause, the deadline may already have passed, and the key may have been granted meanwhile. The
+    # call then fails immediately, and the withdrawal gets time of its own, which a closing broker waits for.
     def begin(deadline, now)
       return if @pending.closed?
 
       @pending.add_release(self)
-      @attempts.start(deadline, now)
+      return @attempts.start(deadline, now) if now < deadline
+
+      @attempts.start(now + @timing.release_window, now)
+      @call&.withdrawn(false, now)
     end
 
     def running? = @attempts.running?
