@@ -188,14 +188,16 @@ namespace Ticketing
         /// <summary>Ends the wait for the answer and withdraws the request. A late grant is released.</summary>
         private void GiveUp(Attempt attempt)
         {
-            if (!attempt.EndWait(End.Lost) || attempt.IsLost)
+            if (!attempt.EndWait(End.Lost))
             {
-                // The attempt was answered in the meantime, or is already being withdrawn over another session.
+                // The attempt has ended in the meantime.
                 return;
             }
 
+            // If the session has ended, this withdrawal is never sent, but it keeps a closing broker waiting until WithdrawLost()
+            // has begun on the session's thread.
             Session session = attempt.Session;
-            keepsPermit = !session.ConfirmsWithdrawals;
+            keepsPermit = !attempt.IsLost && !session.ConfirmsWithdrawals;
             releaser.Withdraw(attempt, session);
 
             if (Clock.Now >= attempt.GraceEnd)
@@ -206,11 +208,12 @@ namespace Ticketing
 
         /// <summary>
         /// Withdraws an attempt whose session has ended. If the call is still running, it waits until
-        /// <see cref="Attempt.GraceEnd"/> at most for a server to confirm the withdrawal.
+        /// <see cref="Attempt.GraceEnd"/> at most for a server to confirm the withdrawal. If that time has already passed, as
+        /// after a pause, the withdrawal gets time of its own, which a closing broker waits for.
         /// </summary>
         private async Task WithdrawLost(Attempt attempt)
         {
-            bool isAwaited = attempt.Result is null;
+            bool isAwaited = attempt.Result is null && Clock.Now < attempt.GraceEnd;
             if (isAwaited)
             {
                 longWait?.Lost(attempt);
@@ -222,7 +225,7 @@ namespace Ticketing
 
             TimeSpan end = isAwaited ? attempt.GraceEnd : Clock.Now + Limits.ReleaseWindow;
             bool isConfirmed = await releaser.WithdrawLost(attempt, attempt.Session.Nonce, end, longWait?.Ended ?? default);
-            attempt.EndWait(isConfirmed ? End.Unsent : End.Lost);
+            attempt.EndWait(isAwaited && isConfirmed ? End.Unsent : End.Lost);
         }
 
         private void ReturnPermit() => Interlocked.Exchange(ref permits, null)?.Release();
