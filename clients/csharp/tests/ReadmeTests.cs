@@ -21,6 +21,7 @@ namespace Ticketing.Tests
                 {
                     try { await Program.Run(); }
                     catch (TicketingException error) { Console.WriteLine(""failed: "" + error.Message); }
+                    catch (OperationCanceledException) { Console.WriteLine(""failed: cancelled""); }
                 }
             }";
 
@@ -63,10 +64,34 @@ namespace Ticketing.Tests
             Assert.That(output, Does.Match("failed: timed out .*\"busy\""));
         }
 
-        /// <summary>Returns the README's program with that file name, with the work in place of the line that it prints.</summary>
-        private static string Example(string name, string work)
+        [Test]
+        public async Task TheLoopReportsWorkThatOutlastsItsLease()
         {
-            string readme = File.ReadAllText(Path.Combine(Client, "README.md"));
+            string program = Example("Retry.cs", "Console.WriteLine(\"charged\"); await Task.Delay(ticket.Remaining + TimeSpan.FromSeconds(0.1));")
+                .Replace("lease: TimeSpan.FromSeconds(30)", "lease: TimeSpan.FromSeconds(5)");
+
+            string output = await Run(program + Caller, Serve(ScriptedServer.GrantAll()));
+
+            Assert.That(output, Is.EqualTo("charged\nfailed: cancelled\n"));
+        }
+
+        [Test]
+        public async Task TheProviderReportsALockThatEndsDuringTheLastStep()
+        {
+            // After a pause, a step can finish normally although its token is about to be cancelled.
+            string program = Example("Provider.cs", "", "distributed-lock")
+                .Replace("Task.Delay(100, handle.HandleLostToken)", "Task.WhenAny(Task.Delay(-1, handle.HandleLostToken))")
+                .Replace("TimeSpan.FromSeconds(30), holdMax: TimeSpan.FromDays(1)", "TimeSpan.FromSeconds(5), holdMax: TimeSpan.FromSeconds(5)");
+
+            string output = await Run(program + Caller, Serve(ScriptedServer.GrantAll()));
+
+            Assert.That(output, Does.Contain("failed: cancelled"));
+        }
+
+        /// <summary>Returns the README's program with that file name, with the work in place of the line that it prints.</summary>
+        private static string Example(string name, string work, string folder = "")
+        {
+            string readme = File.ReadAllText(Path.Combine(Client, folder, "README.md"));
             string example = Regex.Match(readme, $"<!-- run[^:]*: {name}: .*?```csharp(.*?)```", RegexOptions.Singleline).Groups[1].Value;
             return Regex.Replace(example, "Console.WriteLine.*holding .*", work).Replace("static async Task Main", "internal static async Task Run");
         }
