@@ -129,7 +129,7 @@ namespace Ticketing
         /// </summary>
         internal string? Awaited(string? lastFailure) =>
             lookup.IsUnderWay ? "the name is still being looked up; if the lookup stays slow, check the name servers"
-            : isSilent ? Reasons.Silent
+            : isSilent ? (lastFailure is null ? Reasons.SilentSoFar : Reasons.Silent)
             : lastFailure is null ? StillConnecting
             : null;
 

@@ -6,7 +6,12 @@ namespace Ticketing
         /// <summary>A connection without TLS is open or has ended after a wait, and the server hasn't sent a byte.</summary>
         internal const string Silent =
             "the server accepted the connection but sent nothing; use ticketings:// if the server has TLS, "
-            + "or else check the port, and any proxy or service mesh that waits for the client's first byte";
+            + "or else check the port, and any proxy or service mesh that waits for the client's first byte; "
+            + "if this address is a proxy, the server behind it may be down";
+
+        /// <summary>The server hasn't sent a byte during a connection's first attempt, so the network may just be slow.</summary>
+        internal const string SilentSoFar =
+            Silent + "; the wait ended while the connection was still being made, so wait longer if the server is far away";
 
         internal const string NobodyAtDefault =
             "nothing is listening on this address, which is the default because no URL was given; set TICKETING_URL to your server's URL";

@@ -28,6 +28,16 @@ namespace Ticketing.Tests
                 Is.EqualTo("timed out waiting for the lock; ticketing-server locks shows who holds the key \"k\""));
         }
 
+        [Test]
+        public void LeaseEndedWithoutDetailsNamesEveryCause()
+        {
+            Assert.That(
+                new LeaseEndedException().Message,
+                Is.EqualTo(
+                    "the lease" + Overrun + "if the work needs more time, ask for a longer lease or hold; "
+                    + "if a long hold ended early, a renewal failed or an operator freed it, so look for the key in the server's log"));
+        }
+
         [TestCase(false, "", "the server needs a token, and none was given; put it in the URL, as in ticketing://TOKEN@HOST")]
         [TestCase(false, Token, "127.0.0.1:1 refused the token; check that it is this server's client token")]
         [TestCase(true, "", "the cluster needs a token, and none was given, or it has a different fingerprint; use the cluster's complete URL")]

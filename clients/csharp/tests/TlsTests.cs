@@ -18,6 +18,9 @@ namespace Ticketing.Tests
         private const string ServerAuthentication = "1.3.6.1.5.5.7.3.1";
         private const string ClientAuthentication = "1.3.6.1.5.5.7.3.2";
         private const string UnknownCa = "TLS: the server's certificate is from a CA that this client doesn't trust; ";
+        private const string Intermediate = "; also check that the server sends any intermediate certificate";
+        private const string AddCa = UnknownCa + "add the parameter ca=PATH to the URL" + Intermediate;
+        private const string CheckCa = UnknownCa + "check the file that ca= names, and restart this program if that file has changed" + Intermediate;
 
         private static readonly TimeSpan HandshakeTimeMax = TimeSpan.FromSeconds(60);
 
@@ -57,13 +60,13 @@ namespace Ticketing.Tests
         [Test]
         public async Task AnotherAuthorityIsRefused()
         {
-            Assert.That(await Attempt(TlsOptions.CaFile(Pem("other"))), Does.StartWith("NotConnected").And.EndsWith(UnknownCa + "check the file that ca= names"));
-            Assert.That(await Attempt(TlsOptions.SystemRoots()), Does.StartWith("NotConnected").And.EndsWith(UnknownCa + "add the parameter ca=PATH to the URL"));
+            Assert.That(await Attempt(TlsOptions.CaFile(Pem("other"))), Does.StartWith("NotConnected").And.EndsWith(CheckCa));
+            Assert.That(await Attempt(TlsOptions.SystemRoots()), Does.StartWith("NotConnected").And.EndsWith(AddCa));
         }
 
         [Test]
         public async Task ATrustedAuthorityWithTheIssuersNameButAnotherKeyIsUnknown() =>
-            Assert.That(await AttemptWithVectors("intermediate", "by-namesake"), Does.EndWith(UnknownCa + "check the file that ca= names"));
+            Assert.That(await AttemptWithVectors("intermediate", "by-namesake"), Does.EndWith(CheckCa));
 
         [Test]
         public async Task AnotherHostNameIsRefused()

@@ -12,7 +12,9 @@ class MessagesTest < Minitest::Test
   OVERRUN = "ended before the work did, so another client may have held the key"
   SENT_NOTHING = "the server accepted the connection but sent nothing; use ticketings:// if the server has " \
                  "TLS, or else check the port, and any proxy or service mesh that waits for the client's " \
-                 "first byte"
+                 "first byte; if this address is a proxy, the server behind it may be down"
+  STILL_CONNECTING = "the wait ended while the connection was still being made, so wait longer if the " \
+                     "server is far away"
 
   # Returns an error's message, as another process would see it.
   def text(error) = Marshal.load(Marshal.dump(error)).message
@@ -57,10 +59,26 @@ class MessagesTest < Minitest::Test
 
   def test_silence_replaces_an_older_failure_and_is_reported_once_for_all_nodes
     world = cluster
-    world.cut(world.connections.first)
+    world.connections.each { |connection| world.cut(connection) }
     connect(world.tap { world.pass(0.125) })
-    assert_equal "no server could be reached: 127.0.0.1:1, 127.0.0.1:2, 127.0.0.1:3: #{SENT_NOTHING}",
+    assert_equal "no server could be reached: 127.0.0.1:3, 127.0.0.1:1, 127.0.0.1:2: #{SENT_NOTHING}",
                  failure(world)
+  end
+
+  def test_silence_during_a_first_attempt_may_be_a_slow_network
+    [0, 1].each do |failed_count|
+      world = single
+      world.connections.first(failed_count).each { |connection| world.cut(connection) }
+      connect(world)
+      assert_equal "no server could be reached: 127.0.0.1:5225: #{SENT_NOTHING}; #{STILL_CONNECTING}",
+                   failure(world)
+    end
+  end
+
+  def test_lease_ended_without_details_names_every_cause
+    assert_equal "the lease #{OVERRUN}; if the work needs more time, ask for a longer lease or hold; " \
+                 "if a long hold ended early, a renewal failed or an operator freed it, " \
+                 "so look for the key in the server's log", text(LeaseEndedError.new)
   end
 
   def test_only_a_server_that_closes_after_a_wait_has_sent_nothing

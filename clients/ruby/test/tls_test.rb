@@ -8,6 +8,7 @@ class TlsTest < Minitest::Test
 
   OWN = Authority.new
   OTHER = Authority.new
+  INTERMEDIATE = "also check that the server sends any intermediate certificate"
   Minitest.after_run { [OWN, OTHER].each(&:remove) }
 
   def accepts(version, trust)
@@ -72,7 +73,8 @@ class TlsTest < Minitest::Test
   end
 
   def test_a_wrong_ca_is_refused
-    refuses(/doesn't trust; check the file that ca= names.*certificate verify failed/, tls: OTHER.ca)
+    remedy = "check the file that ca= names, and restart this program if that file has changed"
+    refuses(/doesn't trust; #{remedy}; #{INTERMEDIATE}.*tls:.*certificate verify failed/, tls: OTHER.ca)
   end
 
   def test_an_expired_ca_asks_for_a_restart
@@ -85,7 +87,8 @@ class TlsTest < Minitest::Test
   end
 
   def test_a_private_ca_is_not_a_system_root
-    refuses(/doesn't trust; add the parameter ca=PATH to the URL.*certificate verify failed/, tls: true)
+    remedy = "add the parameter ca=PATH to the URL"
+    refuses(/doesn't trust; #{remedy}; #{INTERMEDIATE}.*tls:.*certificate verify failed/, tls: true)
   end
 
   def test_a_wrong_host_name_is_refused

@@ -9,7 +9,9 @@ module Ticketing
   module Reasons
     SENT_NOTHING = "the server accepted the connection but sent nothing; use ticketings:// if the server " \
                    "has TLS, or else check the port, and any proxy or service mesh that waits for the " \
-                   "client's first byte"
+                   "client's first byte; if this address is a proxy, the server behind it may be down"
+    SENT_NOTHING_YET = "#{SENT_NOTHING}; the wait ended while the connection was still being made, " \
+                       "so wait longer if the server is far away".freeze
     NO_DEFAULT_SERVER = "nothing is listening on this address, which is the default because no URL was " \
                         "given; set TICKETING_URL to your server's URL"
     LOOKING_UP = "the name is still being looked up; check the resolver"
@@ -21,8 +23,8 @@ module Ticketing
     NO_HANDSHAKE = "no handshake within 10 s; check that both sides use TLS or neither"
     SILENT = "the server stopped answering; check that it is running and reachable"
     WRONG_NAME = "the server's certificate is for a different name, so pass that name as server_name"
-    ADD_CA = "add the parameter ca=PATH to the URL, or pass tls: PATH if you don't use a URL"
-    CHECK_CA = "check the file that ca= names, or the tls: argument"
+    ADD_CA = "add the parameter ca=PATH to the URL"
+    CHECK_CA = "check the file that ca= names, and restart this program if that file has changed"
 
     NO_TOKEN = "the server needs a token, and none was given; put it in the URL, as in ticketing://TOKEN@HOST"
     NO_CLUSTER_TOKEN = "the cluster needs a token, and none was given, or it has a different fingerprint; " \
@@ -43,8 +45,12 @@ module Ticketing
     # Describes an address by its last failure and by what the current attempt is waiting for. Either may be
     # nil. SENT_NOTHING stands alone, because it is newer than the failure and has its own remedy.
     def self.combined(failure, delay)
-      delay == SENT_NOTHING ? delay : [failure, delay].compact.join("; ")
+      delay&.start_with?(SENT_NOTHING) ? delay : [failure, delay].compact.join("; ")
     end
+
+    # Describes an attempt that has received no byte of its hello. `failure` is nil during a connection's
+    # first attempt, when the network may just be slow.
+    def self.awaiting_hello(failure) = failure ? SENT_NOTHING : SENT_NOTHING_YET
 
     # Describes an error of the operating system while connecting.
     def self.connect_failure(error, settings)
@@ -67,7 +73,9 @@ module Ticketing
       case verify_result
       when *UNKNOWN_CA
         "the server's certificate is from a CA that this client doesn't trust; " \
-        "#{settings.own_cas? ? CHECK_CA : ADD_CA} (certificate verify failed)"
+        "#{settings.own_cas? ? CHECK_CA : ADD_CA}; " \
+        "also check that the server sends any intermediate certificate; " \
+        "the tls: argument can take the place of ca= (certificate verify failed)"
       when OpenSSL::X509::V_ERR_CERT_NOT_YET_VALID, OpenSSL::X509::V_ERR_CERT_HAS_EXPIRED
         "TLS: #{message}; the server's certificate or its CA has expired or is not valid yet, so renew it " \
         "or correct this machine's clock; restart this program after changing its CA file"
