@@ -2,6 +2,7 @@ package ticketing;
 
 import java.nio.ByteBuffer;
 import java.util.List;
+import java.util.concurrent.CompletableFuture;
 
 /** An acquire. It is sent again only if the server certainly did not accept it or has withdrawn it. */
 final class Acquire {
@@ -186,7 +187,8 @@ final class Acquire {
 
     /** Withdraws the sent request over its own connection. */
     private void withdraw() {
-        releaser.withdraw(attempt);
+        attempt.handled = new CompletableFuture<>();
+        releaser.withdraw(attempt, attempt.handled);
         // An older server keeps the request in its queue, so it counts until it ends.
         if (attempt.session().confirmsWithdrawals()) {
             listener.finished();
@@ -249,8 +251,15 @@ final class Acquire {
     /** Withdraws a request whose connection has ended. */
     private void withdrawLost(Attempt lost) {
         Release begun;
+        boolean isLate;
         synchronized (this) {
             long end = lost.graceEnd();
+            // A process that was paused may only find the loss after the grace. The key may have been granted to it.
+            isLate = phase != Phase.DONE && System.nanoTime() - end >= 0;
+            if (isLate) {
+                done();
+            }
+
             if (phase == Phase.DONE) {
                 listener.finished();
                 end = System.nanoTime() + Limits.RELEASE_WINDOW.toNanos();
@@ -265,7 +274,12 @@ final class Acquire {
             begun = releaser.withdrawLost(lost, end);
             withdrawal = begun;
         }
-        begun.result.whenComplete((outcome, failure) -> withdrawn(outcome == ReleaseOutcome.RELEASED));
+
+        if (isLate) {
+            listener.failed(new TicketingException.Indeterminate());
+        } else {
+            begun.result.whenComplete((outcome, failure) -> withdrawn(outcome == ReleaseOutcome.RELEASED));
+        }
     }
 
     /** Runs when the withdrawal of a lost request has ended. */
@@ -478,6 +492,8 @@ final class Acquire {
     private final class Attempt extends Request {
         private volatile int waitSent;
         private volatile boolean isResent;
+        /** Completes once this attempt's end has been handled. {@code null} unless {@link #withdraw()} has run. */
+        private volatile CompletableFuture<Void> handled;
 
         Attempt() {
             super(Acquire.this.keys.size() == 1 ? RequestKind.ACQUIRE : RequestKind.ACQUIRE_SET);
@@ -515,6 +531,10 @@ final class Acquire {
                 withdrawLost(this);
             } else {
                 Acquire.this.ended(end, reply);
+            }
+
+            if (handled != null) {
+                handled.complete(null);
             }
         }
     }

@@ -49,8 +49,11 @@ final class Releaser {
         return release;
     }
 
-    /** Withdraws a sent acquire over its own connection, once. */
-    void withdraw(Request acquire) {
+    /**
+     * Withdraws a sent acquire over its own connection, once. If that connection ends first, the withdrawal stays
+     * pending until {@code acquireHandled} completes, so that closing can't slip in before {@link #withdrawLost}.
+     */
+    void withdraw(Request acquire, CompletableFuture<Void> acquireHandled) {
         CompletableFuture<Void> over = new CompletableFuture<>();
         add(over);
         acquire.session().submit(new Request(RequestKind.WITHDRAWAL) {
@@ -61,7 +64,11 @@ final class Releaser {
 
             @Override
             protected void ended(End end, Reply reply) {
-                over.complete(null);
+                if (end == End.ANSWERED) {
+                    over.complete(null);
+                } else {
+                    acquireHandled.thenAccept(over::complete);
+                }
             }
         });
     }
