@@ -27,8 +27,11 @@ final class CertificateAdvice {
                         + "; restart this program after changing its CA file";
             }
             if (isUnknownCa(cause)) {
-                return "the server's certificate is from a CA that this client doesn't trust; "
-                        + (tls.hasCaFile() ? "check the file that ca= names" : "add the parameter ca=PATH to the URL");
+                String remedy = tls.hasCaFile()
+                        ? "check the file that ca= names, and restart this program if that file has changed"
+                        : "add the parameter ca=PATH to the URL";
+                return "the server's certificate is from a CA that this client doesn't trust; " + remedy
+                        + "; also check that the server sends any intermediate certificate";
             }
         }
 

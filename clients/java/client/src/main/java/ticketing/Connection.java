@@ -33,6 +33,9 @@ final class Connection {
 
     private static final String STILL_CONNECTING =
             "the wait ended while the connection was still being made; wait longer";
+    /** Until the first attempt has ended, a slow network can also explain a missing hello. */
+    private static final String SILENT_SO_FAR = Reasons.SILENT
+            + "; the wait ended while the connection was still being made, so wait longer if the server is far away";
 
     private final Endpoint endpoint;
     private final BrokerOptions options;
@@ -89,7 +92,7 @@ final class Connection {
         Link current = link;
         // A server that sent its hello last time doesn't expect TLS, so the last failure is the better explanation.
         if (current != null && current.awaitsPlainHello() && !wasGreeted) {
-            return Reasons.SILENT;
+            return lastFailure == null ? SILENT_SO_FAR : Reasons.SILENT;
         }
         return lastFailure == null && session == null ? STILL_CONNECTING : null;
     }

@@ -7,7 +7,8 @@ final class Reasons {
     /** A connection without TLS is open or has ended after a wait, and the server hasn't sent a byte. */
     static final String SILENT = "the server accepted the connection but sent nothing; "
             + "use ticketings:// if the server has TLS, or else check the port, "
-            + "and any proxy or service mesh that waits for the client's first byte";
+            + "and any proxy or service mesh that waits for the client's first byte; "
+            + "if this address is a proxy, the server behind it may be down";
 
     private Reasons() {}
 

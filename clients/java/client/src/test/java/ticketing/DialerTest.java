@@ -101,7 +101,9 @@ class DialerTest {
             assertEquals(
                     "no server could be reached: 127.0.0.1:" + mute.getLocalPort() + ": the server accepted the "
                             + "connection but sent nothing; use ticketings:// if the server has TLS, or else check the "
-                            + "port, and any proxy or service mesh that waits for the client's first byte",
+                            + "port, and any proxy or service mesh that waits for the client's first byte; if this "
+                            + "address is a proxy, the server behind it may be down; the wait ended while the "
+                            + "connection was still being made, so wait longer if the server is far away",
                     message);
         }
     }

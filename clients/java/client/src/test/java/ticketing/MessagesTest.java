@@ -170,6 +170,15 @@ class MessagesTest {
                 overrun(BRIEF.withHoldMax(Duration.ofMinutes(1)), confirmingRenewals(1)));
     }
 
+    @Test
+    void leaseEndedWithoutDetailsNamesEveryCause() {
+        assertEquals(
+                "the lease" + OVERRUN + "if the work needs more time, ask for a longer lease or hold; "
+                        + "if a long hold ended early, a renewal failed or an operator freed it, "
+                        + "so look for the key in the server's log",
+                new TicketingException.LeaseEnded().getMessage());
+    }
+
     /** Returns options for that server, with a listener that collects the reasons why connections fail. */
     private static BrokerOptions reportingTo(BlockingQueue<String> reasons, ServerSocket server) {
         return BrokerOptions.single("127.0.0.1:" + server.getLocalPort()).withListener(new BrokerListener() {

@@ -140,9 +140,15 @@ class TlsTest {
     @ParameterizedTest
     @ValueSource(strings = {"TLSv1.2", "TLSv1.3"})
     void anotherAuthorityIsRefused(String version) throws Exception {
-        assertRemedy(UNKNOWN_CA + "check the file that ca= names (PKIX", attempt(authority("other"), version));
+        String ending = "; also check that the server sends any intermediate certificate (PKIX";
+
         assertRemedy(
-                UNKNOWN_CA + "add the parameter ca=PATH to the URL (PKIX", attempt(TlsOptions.systemRoots(), version));
+                UNKNOWN_CA + "check the file that ca= names, and restart this program if that file has changed"
+                        + ending,
+                attempt(authority("other"), version));
+        assertRemedy(
+                UNKNOWN_CA + "add the parameter ca=PATH to the URL" + ending,
+                attempt(TlsOptions.systemRoots(), version));
     }
 
     @Test
