@@ -31,9 +31,11 @@ import { readExactly, waitFor } from "./socket.js";
 
 const NO_HELLO =
   "the server accepted the connection but sent nothing; use ticketings:// if the server has TLS, " +
-  "or else check the port, and any proxy or service mesh that waits for the client's first byte";
+  "or else check the port, and any proxy or service mesh that waits for the client's first byte; " +
+  "if this address is a proxy, the server behind it may be down";
 const STILL_CONNECTING =
-  "no answer yet; the wait ended while the connection was still being made, so wait longer if the server is far away";
+  "the wait ended while the connection was still being made, so wait longer if the server is far away";
+const GENERAL_ADVICE = "; check the address, the server and the TLS settings";
 const NO_VERDICT =
   "handshake: the server closed the connection without a result; it has reached its connection limit or is stopping: check its log";
 
@@ -91,8 +93,14 @@ export class Connection {
       return `the name ${this.#config.endpoint.host} is still being looked up${before}`;
     }
 
-    if (this.#awaitsFirstByte && !this.#isFailureSpecific) return NO_HELLO;
-    return this.#lastFailure ?? STILL_CONNECTING;
+    if (this.#lastFailure === undefined) {
+      return `${this.#awaitsFirstByte ? NO_HELLO : "no answer yet"}; ${STILL_CONNECTING}`;
+    }
+
+    // A frozen server accepts connections too, and only the last failure shows that it once worked.
+    return this.#awaitsFirstByte && !this.#isFailureSpecific
+      ? `${NO_HELLO} (before: ${this.#lastFailure.replace(GENERAL_ADVICE, "")})`
+      : this.#lastFailure;
   }
 
   /** The message for a server that refuses this connection's proof. */
@@ -265,6 +273,6 @@ export class Connection {
     if (this.#config.isDefaultAddress && message.includes("ECONNREFUSED")) {
       return `nothing is listening on ${this.address}, which is the default because no URL was given; set TICKETING_URL to your server's URL`;
     }
-    return `${message}; check the address, the server and the TLS settings`;
+    return message + GENERAL_ADVICE;
   }
 }

@@ -2,9 +2,10 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Broker, TimeoutError } from "../src/index.js";
+import { Broker, LeaseEndedError, TimeoutError } from "../src/index.js";
 import { brokerOptions, targetOfEnvironment, type Environment } from "../src/target.js";
 import { connect, FINGERPRINT, friendly, serve, TIMES } from "./support/broker.js";
+import { startServer } from "./support/real-server.js";
 import { ScriptedServer, until, type Script } from "./support/server.js";
 
 const TOKEN = "the-token-of-the-server";
@@ -29,6 +30,13 @@ async function threeServers(script: (slot: number) => Script): Promise<string[]>
 
 test("Timeout states the fact and one step", () => {
   assert.equal(new TimeoutError().message, "timed out waiting for the lock; ticketing-server locks shows who holds the key");
+});
+
+test("the fixed text of LeaseEnded also names the causes of a lost long hold", () => {
+  assert.match(
+    new LeaseEndedError().message,
+    /or hold; if a long hold ended early, a renewal failed or an operator freed it, so/,
+  );
 });
 
 test("a single server's refusal says whether the client had a token", async () => {
@@ -66,20 +74,33 @@ test("a server in the other mode is named as what it is", async () => {
   assert.match(await failure({ addresses, fingerprint: FINGERPRINT }), /is a single server; use its address alone, without a/);
 });
 
-test("a silent port gets the same message while it is connected and after it has hung up", async () => {
+test("a silent port is named, and a slow network only during the first attempt", async () => {
   const server = await serve({ hello: Buffer.alloc(0) });
   let failureCount = 0;
   const broker = connect(server.address, { listener: { disconnected: () => (failureCount += 1) } });
   const message =
     `no server could be reached: ${server.address}: the server accepted the connection but sent nothing; use ticketings:// ` +
-    "if the server has TLS, or else check the port, and any proxy or service mesh that waits for the client's first byte";
+    "if the server has TLS, or else check the port, and any proxy or service mesh that waits for the client's first byte; " +
+    "if this address is a proxy, the server behind it may be down";
 
   await until(() => server.peers.length === 2, "two connections");
-  await assert.rejects(broker.ready(1.5), { message });
+  await assert.rejects(broker.ready(1.5), {
+    message: `${message}; the wait ended while the connection was still being made, so wait longer if the server is far away`,
+  });
 
   for (const { socket } of server.peers) socket.end();
   await until(() => failureCount === 2, "the end of both connections");
   await assert.rejects(broker.ready(0), { message });
+});
+
+test("a server that froze under a working connection isn't only reported as a silent port", async (context) => {
+  const server = await startServer(context);
+  const broker = server.connect();
+  const ticket = await broker.acquire("k", TIMES);
+
+  server.signal("SIGSTOP");
+  await assert.rejects(ticket.release(), { code: "ReleaseUnconfirmed" });
+  await assert.rejects(broker.ready(0), { code: "NotConnected", message: /may be down \(before: the connection went silent\)$/ });
 });
 
 test("a port that hangs up at once is reported as closed", async () => {

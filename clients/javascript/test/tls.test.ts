@@ -104,9 +104,12 @@ test("the reason for a refused certificate has the remedy", async () => {
     new Promise((resolve) => connect(address, { tls, listener: { disconnected: ({ reason }) => resolve(reason) } }));
   assert.match(
     await reasonFor({}),
-    /^[^;]* is from a CA that this client doesn't trust; add the parameter ca=PATH to the URL \(.+\)$/,
+    /^[^;]* is from a CA that this client doesn't trust; add the parameter ca=PATH to the URL; also check that the server sends any intermediate certificate \(.+\)$/,
   );
-  assert.match(await reasonFor({ ca: otherCa }), /^[^;]* doesn't trust; check the file that ca= names \(.+\)$/);
+  assert.match(
+    await reasonFor({ ca: otherCa }),
+    /^[^;]* doesn't trust; check the file that ca= names, and restart this program if that file has changed; also check that the server sends any intermediate certificate \(.+\)$/,
+  );
   assert.match(
     await reasonFor({ ca, serverName: "elsewhere.test" }),
     /^[^;]*; connect to a name in the certificate, set the TLS server name/,
