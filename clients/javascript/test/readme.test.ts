@@ -41,6 +41,20 @@ test("the first program fails if its work outlasts the lease", async (context) =
   assert.match(errors, /LeaseEndedError: the lease of 2 s ended before the work did/);
 });
 
+test("no program that takes a lock gets a warning", async (context) => {
+  const server = await startServer({ longHolds: true });
+  context.after(() => server.stop());
+  const pages = README + readFileSync(new URL("adapters/README.md", PACKAGE), "utf8");
+  const programs = [...pages.matchAll(/<!-- run.*?```js\n(.*?)```/gs)].map(([, program]) => program!);
+  const locking = programs.filter((program) => program.includes("with fencing token"));
+
+  assert.ok(locking.length > 0);
+  for (const program of locking) {
+    const { exitCode, errors } = await run(program, server.url());
+    assert.deepEqual({ exitCode, errors }, { exitCode: 0, errors: "" }, program);
+  }
+});
+
 test("the retry loop pauses after a failed acquire, and runs its work once", async () => {
   const loop = /<!-- run: retry\.mjs.*?```js\n(.*?)```/s.exec(README)![1]!;
   const program = loop.replace(/console\.log\(`holding.*/, WORK);
