@@ -77,8 +77,9 @@ func (s *session) withdrawLost(r *request) {
 	r.state = stateLost
 	call := newReleaseCall(broker, []string{wire.WithdrawalKey(s.nonce)}, r.id, time.Time{})
 	call.isWithdrawal = true
-	if !r.isAbandoned {
-		call.deadline = s.graceEnd(r)
+	// After a pause, the answer grace can already be over. The withdrawal then keeps its own deadline.
+	if end := s.graceEnd(r); !r.isAbandoned && call.began.Before(end) {
+		call.deadline = end
 	}
 
 	awaited := context.Background()

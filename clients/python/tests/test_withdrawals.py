@@ -3,7 +3,7 @@
 import pytest
 
 import ticketing
-from support import World, settings
+from support import Acquire, Request, World, settings
 from ticketing._core.lease import Grant
 
 
@@ -145,3 +145,56 @@ def test_close_waits_for_the_withdrawal_of_a_lost_acquire() -> None:
     world.reply(over, "R", request.request_id)
     assert world.closed
     assert world.engine.timers._deadlines == {}
+
+
+def wake_after_the_grace(world: World, wait_max: int | None, order: str) -> tuple[Acquire, Request]:
+    """Pause a waiter past its grace, and let it notice these events in order when it wakes up."""
+    call = world.acquire("k", wait=2, wait_max=wait_max)
+    _, acquire = world.one()
+    world.now += 20
+
+    for event in order.split():
+        if event == "loss":
+            for connection in world.connections:
+                world.cut(connection)
+        elif event == "timer":
+            world.engine.tick(world.now)
+        elif event == "limit":  # A blocking caller has reached its own time limit.
+            call.discard(world.now)
+        else:
+            world.engine.close(world.now)
+    return call, acquire
+
+
+@pytest.mark.parametrize("wait_max", [None, 2])
+@pytest.mark.parametrize("is_confirmed", [True, False])
+@pytest.mark.parametrize(
+    "order",
+    [
+        "loss timer close",
+        "timer loss close",
+        "timer close loss",
+        "loss limit close",
+        "limit close loss",
+    ],
+)
+def test_close_waits_for_a_withdrawal_that_begins_after_the_grace(
+    order: str, is_confirmed: bool, wait_max: int | None
+) -> None:
+    world = single()
+    connection = world.connections[0]
+    nonce = world.nonces[connection]
+    call, acquire = wake_after_the_grace(world, wait_max, order)
+    error = ticketing.CancelledError if "limit" in order else ticketing.IndeterminateError
+    assert isinstance(call.outcome, error)
+
+    world.pass_time(4.9)
+    assert not world.closed
+
+    if is_confirmed:
+        over, request = world.up(connection).one()
+        assert request.withdraws(acquire, nonce)
+        world.reply(over, "R", request.request_id)
+    else:
+        world.pass_time(0.2)
+    assert world.closed
