@@ -38,7 +38,9 @@ func (c *connection) trouble() error {
 	switch {
 	case c.dialer.isLookingUp.Load():
 		now = fmt.Errorf("the name %s is still being looked up", c.dialer.host)
-	case awaitsFirstByte && (before == nil || errors.Is(*before, errNoHello)):
+	case awaitsFirstByte && before == nil:
+		return fmt.Errorf("%w; %s", errNoHello, stillConnectingHint)
+	case awaitsFirstByte && errors.Is(*before, errNoHello):
 		return errNoHello
 	case before == nil:
 		return errors.New("no answer yet; " + stillConnectingHint)

@@ -70,7 +70,8 @@ func TestSentinelsStateTheFactAndOneStep(t *testing.T) {
 		ErrUnauthorized: "the server refused the token, or none was given; " +
 			"check the token in the URL, and the fingerprint if the URL has one",
 		ErrLeaseEnded: "the lease ended before the work did, so another client may have held the key; " +
-			"if the work needs more time, ask for a longer lease or hold",
+			"if the work needs more time, ask for a longer lease or hold; " +
+			"if a long hold ended early, a renewal failed or an operator freed it, so look for the key in the server's log",
 		ErrInsufficientLease: "too little of the lease was left by the time this process could use the lock, as after a pause; " +
 			"retry, and ask for a longer lease if it happens again",
 	} {

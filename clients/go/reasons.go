@@ -11,7 +11,8 @@ const errnoRefusedWindows syscall.Errno = 10061
 
 // errNoHello means that a connection without TLS has received no byte. In this protocol, the server speaks first.
 var errNoHello = errors.New("the server accepted the connection but sent nothing; use ticketings:// if the server has TLS, " +
-	"or else check the port, and any proxy or service mesh that waits for the client's first byte")
+	"or else check the port, and any proxy or service mesh that waits for the client's first byte; " +
+	"if this address is a proxy, the server behind it may be down")
 
 // explainDial adds advice to the error of a socket that could not connect.
 func (s *settings) explainDial(err error) error {

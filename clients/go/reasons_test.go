@@ -15,7 +15,8 @@ import (
 )
 
 const noHelloText = "the server accepted the connection but sent nothing; use ticketings:// if the server has TLS, " +
-	"or else check the port, and any proxy or service mesh that waits for the client's first byte"
+	"or else check the port, and any proxy or service mesh that waits for the client's first byte; " +
+	"if this address is a proxy, the server behind it may be down"
 
 func expectMessage(t *testing.T, err error, want string) {
 	t.Helper()
@@ -50,10 +51,11 @@ func openAs(t *testing.T, s *script, isCluster bool, options ...Option) *Broker 
 	return broker
 }
 
-func TestMissingHelloIsTheOnlyCause(t *testing.T) {
+func TestMissingHelloOfAFirstAttemptMayBeASlowNetwork(t *testing.T) {
 	s := listen(t)
 	broker := open(t, s)
-	want := "ticketing: no server could be reached: " + s.address() + ": " + noHelloText
+	want := "ticketing: no server could be reached: " + s.address() + ": " + noHelloText +
+		"; the wait ended while the connection was still being made, so wait longer if the server is far away"
 	eventually(t, want, func() bool { return broker.router.unreachable().Error() == want })
 }
 
@@ -82,7 +84,11 @@ func TestMissingHelloIsTheOnlyCauseAfterTheServerHangsUp(t *testing.T) {
 		connections := broker.router.connections
 		return connections[0].awaitsFirstByte.Load() && connections[1].awaitsFirstByte.Load()
 	})
-	expectMessage(t, troubles(broker.router.connections), s.address()+": "+noHelloText)
+	retrying, first := broker.router.connections[0], broker.router.connections[1]
+	if retrying.lastFailure.Load() == nil {
+		retrying, first = first, retrying
+	}
+	expectMessage(t, troubles([]*connection{retrying, first}), s.address()+": "+noHelloText)
 }
 
 func TestPromptCloseIsNotAMissingHello(t *testing.T) {

@@ -3,6 +3,7 @@ package ticketing
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -168,12 +169,14 @@ func troubles(connections []*connection) error {
 	seen := make(map[string]bool)
 	for _, c := range connections {
 		one := fmt.Errorf("%s: %w", c.address, c.trouble())
+		// The two connections to a single server may differ only in that one is still making its first attempt.
+		cause := strings.TrimSuffix(one.Error(), "; "+stillConnectingHint)
 		if all == nil {
 			all = one
-		} else if !seen[one.Error()] {
+		} else if !seen[cause] {
 			all = fmt.Errorf("%w; %w", all, one)
 		}
-		seen[one.Error()] = true
+		seen[cause] = true
 	}
 	return all
 }

@@ -129,7 +129,8 @@ func refuses(t *testing.T, server authority, config *tls.Config) error {
 
 func TestWrongCAIsRefused(t *testing.T) {
 	err := refuses(t, newAuthority(t), trust(t, newAuthority(t)))
-	expectCause(t, err, "is from a CA that this client doesn't trust; check the file that ca= names (x509: ")
+	expectCause(t, err, "is from a CA that this client doesn't trust; check the file that ca= names, "+
+		"and restart this program if that file has changed; also check that the server sends any intermediate certificate (x509: ")
 	var unknown x509.UnknownAuthorityError
 	if !errors.As(err, &unknown) {
 		t.Fatal(err)
@@ -138,7 +139,8 @@ func TestWrongCAIsRefused(t *testing.T) {
 
 func TestSystemRootsRefuseAPrivateCA(t *testing.T) {
 	err := refuses(t, newAuthority(t), &tls.Config{})
-	expectCause(t, err, "is from a CA that this client doesn't trust; add the parameter ca=PATH to the URL (x509: ")
+	expectCause(t, err, "is from a CA that this client doesn't trust; add the parameter ca=PATH to the URL; "+
+		"also check that the server sends any intermediate certificate (x509: ")
 	var unknown x509.UnknownAuthorityError
 	if !errors.As(err, &unknown) {
 		t.Fatal(err)

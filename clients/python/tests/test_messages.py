@@ -111,6 +111,14 @@ def test_a_lost_hold_is_not_blamed_on_hold_max_although_that_has_passed(is_answe
     assert text(hold.overrun()).startswith(f"the long hold {OVERRUN}; a renewal failed or an")
 
 
+def test_the_general_error_names_every_way_in_which_a_lock_ends() -> None:
+    assert text(ticketing.LeaseEndedError()) == (
+        f"the lease {OVERRUN}; if the work needs more time, ask for a longer lease or hold; "
+        "if a long hold ended early, a renewal failed or an operator freed it, so look for the key "
+        "in the server's log"
+    )
+
+
 @pytest.mark.parametrize(
     ("wait", "message"),
     [

@@ -19,7 +19,12 @@ from ticketing._core.connection import Phase
 
 SENT_NOTHING = (
     "the server accepted the connection but sent nothing; use ticketings:// if the server has TLS, "
-    "or else check the port, and any proxy or service mesh that waits for the client's first byte"
+    "or else check the port, and any proxy or service mesh that waits for the client's first byte; "
+    "if this address is a proxy, the server behind it may be down"
+)
+STILL_CONNECTING = (
+    "; the wait ended while the connection was still being made, so wait longer if the server is "
+    "far away"
 )
 
 
@@ -90,14 +95,14 @@ def test_a_leader_without_a_known_address() -> None:
     assert "(slot 0) at 127.0.0.1:2 or 127.0.0.1:3 cannot" in moved_until_the_end(world, 0)
 
 
-@pytest.mark.parametrize("seconds", [1, 10.05])
-def test_a_server_that_does_not_speak_first(seconds: float) -> None:
+@pytest.mark.parametrize(("seconds", "ending"), [(1, STILL_CONNECTING), (10.05, "")])
+def test_a_server_that_does_not_speak_first(seconds: float, ending: str) -> None:
     world = World()
     for connection in world.connections:
         connection.connected(connection.epoch, world.now)
     call = world.ready(seconds)
     world.pass_time(seconds)
-    assert str(call.outcome) == f"no server could be reached: 127.0.0.1:5225: {SENT_NOTHING}"
+    assert str(call.outcome) == f"no server could be reached: 127.0.0.1:5225: {SENT_NOTHING}{ending}"
 
 
 @pytest.mark.parametrize(("seconds", "has_hint"), [(0.5, False), (5, True)])
@@ -112,13 +117,24 @@ def test_only_a_late_close_suggests_tls(seconds: float, has_hint: bool) -> None:
 
 def test_silence_replaces_an_older_failure_and_is_reported_once_for_all_nodes() -> None:
     world = cluster()
-    world.cut(world.connections[0])
+    for connection in reversed(world.connections):
+        world.cut(connection)
     world.pass_time(0.125)
     for connection in world.connections:
         connection.connected(connection.epoch, world.now)
     call = world.ready(1)
     world.pass_time(1)
     assert str(call.outcome).endswith(f"d: 127.0.0.1:1, 127.0.0.1:2, 127.0.0.1:3: {SENT_NOTHING}")
+
+
+def test_silence_in_a_first_attempt_replaces_the_failure_of_the_other_connection() -> None:
+    world = World()
+    first, second = world.connections
+    world.cut(first)
+    second.connected(second.epoch, world.now)
+    call = world.ready(1)
+    world.pass_time(1)
+    assert str(call.outcome).endswith(f"5225: {SENT_NOTHING}{STILL_CONNECTING}")
 
 
 @pytest.mark.parametrize(

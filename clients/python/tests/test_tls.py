@@ -15,6 +15,7 @@ from support import PATIENCE
 from ticketing import Broker
 
 TLS12, TLS13 = ssl.TLSVersion.TLSv1_2, ssl.TLSVersion.TLSv1_3
+INTERMEDIATE = "also check that the server sends any intermediate certificate"
 
 
 @pytest.fixture(scope="module")
@@ -69,11 +70,13 @@ def refuses(authority: Authority, reason: str, **settings: object) -> None:
 
 
 def test_a_wrong_ca_is_refused(own: Authority, other: Authority) -> None:
-    refuses(own, "doesn't trust; check the file that ca= names.*verify failed", ssl=other.ca)
+    remedy = "check the file that ca= names.*, and restart this program if that file has changed"
+    refuses(own, f"doesn't trust; {remedy}; {INTERMEDIATE}.*verify failed", ssl=other.ca)
 
 
 def test_the_system_does_not_trust_a_private_ca(own: Authority) -> None:
-    refuses(own, r"doesn't trust; add the parameter ca=PATH to the URL.*verify failed", ssl=True)
+    remedy = "add the parameter ca=PATH to the URL"
+    refuses(own, f"doesn't trust; {remedy}.*; {INTERMEDIATE}.*verify failed", ssl=True)
 
 
 def test_an_expired_ca_asks_for_a_restart(own: Authority) -> None:

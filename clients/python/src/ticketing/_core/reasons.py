@@ -13,7 +13,13 @@ from .._limits import Timing
 
 SENT_NOTHING: Final = (
     "the server accepted the connection but sent nothing; use ticketings:// if the server has TLS, "
-    "or else check the port, and any proxy or service mesh that waits for the client's first byte"
+    "or else check the port, and any proxy or service mesh that waits for the client's first byte; "
+    "if this address is a proxy, the server behind it may be down"
+)
+#: For a connection's first attempt, where the network may just be slow.
+SENT_NOTHING_YET: Final = (
+    f"{SENT_NOTHING}; the wait ended while the connection was still being made, so wait longer if "
+    "the server is far away"
 )
 STILL_CONNECTING: Final = (
     "the wait ended while the connection was still being made; wait longer, or check the network"
@@ -57,7 +63,7 @@ def connect_timeout(timing: Timing) -> str:
 
 def combined(failure: str, delay: str) -> str:
     """Describe an address by its last failure and by what the current attempt is waiting for."""
-    if delay == SENT_NOTHING:  # This is newer than the failure, and has its own remedy.
+    if delay in (SENT_NOTHING, SENT_NOTHING_YET):  # Newer than the failure, with its own remedy.
         return delay
     return "; ".join(filter(None, (failure, delay)))
 
@@ -66,12 +72,14 @@ def _refused_certificate(error: ssl.SSLCertVerificationError, settings: Settings
     code = getattr(error, "verify_code", None)  # Only the errors that OpenSSL reports have it.
     if code in _UNKNOWN_CA:
         remedy = (
-            "check the file that ca= names, or the ssl argument"
+            "check the file that ca= names, or the ssl argument, and restart this program if that "
+            "file has changed"
             if settings.has_own_cas
             else "add the parameter ca=PATH to the URL, or pass ssl=PATH if you don't use a URL"
         )
         return (
-            f"the server's certificate is from a CA that this client doesn't trust; {remedy} "
+            f"the server's certificate is from a CA that this client doesn't trust; {remedy}; "
+            "also check that the server sends any intermediate certificate "
             f"(certificate verify failed: {error.verify_message})"
         )
 
