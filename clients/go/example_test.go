@@ -29,6 +29,9 @@ func ExampleOpen() {
 	default:
 		defer ticket.Release(ctx)
 		fmt.Println("fencing token", ticket.Token())
+		if ticket.Remaining() <= 0 {
+			log.Panic(ticketing.ErrLeaseEnded)
+		}
 	}
 }
 
@@ -39,8 +42,8 @@ func ExampleTicket_Context() {
 	ctx, cancel := ticket.Context(context.Background())
 	defer cancel()
 	if err := work(ctx, ticket.Token()); ticket.Remaining() <= 0 {
-		log.Print("the work took longer than the lease: ", err)
+		log.Panic("the work took longer than the lease: ", err)
 	} else if err != nil {
-		log.Print("the work failed: ", err)
+		log.Panic("the work failed: ", err)
 	}
 }

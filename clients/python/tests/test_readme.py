@@ -8,6 +8,7 @@ import re
 import subprocess
 import sys
 import threading
+import time
 from pathlib import Path
 from typing import Any
 from unittest.mock import MagicMock
@@ -121,3 +122,14 @@ def test_the_retry_loop_does_not_repeat_work_that_meets_a_second_busy_lock(
         with pytest.raises(ticketing.TimeoutError, match="receipts"):
             exec(EXAMPLES["retry.py"], {"print": work})
     assert len(steps) == 1
+
+
+@pytest.mark.usefixtures("ticketing_server")
+def test_the_redis_style_lock_fails_if_it_ends_during_the_work() -> None:
+    def work(text: str) -> None:
+        while "fencing token" in text and example["lock"].owned():
+            time.sleep(0.02)
+
+    example: dict[str, Any] = {"print": work}
+    with pytest.raises(SystemExit, match="not held to the end"):
+        exec(EXAMPLES["lock.py"].replace("timeout=30", "timeout=1"), example)
