@@ -102,7 +102,9 @@ def test_a_server_that_does_not_speak_first(seconds: float, ending: str) -> None
         connection.connected(connection.epoch, world.now)
     call = world.ready(seconds)
     world.pass_time(seconds)
-    assert str(call.outcome) == f"no server could be reached: 127.0.0.1:5225: {SENT_NOTHING}{ending}"
+    assert (
+        str(call.outcome) == f"no server could be reached: 127.0.0.1:5225: {SENT_NOTHING}{ending}"
+    )
 
 
 @pytest.mark.parametrize(("seconds", "has_hint"), [(0.5, False), (5, True)])
