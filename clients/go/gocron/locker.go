@@ -25,8 +25,9 @@ var _ gocron.Locker = (*Locker)(nil)
 // NewLocker returns a Locker, or [ticketing.ErrInvalidInput] if an argument is invalid.
 //
 // holdMin is the minimum hold: for this long after a run starts, no host starts the same job again, even if the
-// run has finished. It must be whole seconds, from 1 s to 30 days. Choose more than the difference between your
-// hosts' clocks, and at most 80 % of the shortest interval between a job's runs.
+// run has finished. It must be whole seconds, from 1 s to 30 days. For a job that runs at an interval, such as a
+// DurationJob, choose about 80 % of the interval, because each host counts from its own start. For fixed times,
+// choose more than the difference between your hosts' clocks, and at most 80 % of the shortest time between runs.
 func NewLocker(broker *ticketing.Broker, holdMin time.Duration, options Options) (*Locker, error) {
 	holds, err := newHolds(broker, options)
 	if err := errors.Join(err, checkTime("holdMin", holdMin, time.Second, holdMaxMax)); err != nil {
