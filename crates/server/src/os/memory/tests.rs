@@ -46,3 +46,15 @@ async fn a_burst_of_connections_is_measured_without_waiting_for_the_timer() {
     })
     .await;
 }
+
+#[test]
+fn freed_memory_is_only_returned_if_the_room_for_locks_is_short() {
+    for (freed_megabytes, room_megabytes, is_returned) in
+        [(23, 18, true), (144, 46, true), (2, 40, false), (50, 900, false), (900, 2_000, false)]
+    {
+        let status = format!("RssAnon: {} kB\n", freed_megabytes * 1_000);
+        let decide = |files: &Files<'_>| is_worth_returning(files, room_megabytes * 1_000_000);
+        let found = Files::look_with(&|_| Ok(status.clone()), decide);
+        assert_eq!(found, Some(is_returned), "{freed_megabytes} MB beside {room_megabytes} MB");
+    }
+}

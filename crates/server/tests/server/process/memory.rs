@@ -1,6 +1,6 @@
 //! The memory that connections and keys take. Guarantees `bounded-input` and `bounded-memory`.
 
-use super::rig::{PROGRAM, Server};
+use super::rig::{NAMED_PROGRAM, PROGRAM, Server};
 use crate::certificate::Certificate;
 use crate::support::{
     Client, acquire, connect, eventually, handshake, many_connections, now, read_hello, release,
@@ -356,6 +356,39 @@ fn connections_that_have_come_and_gone_leave_their_memory_to_the_locks() {
     std::thread::sleep(MEMORY_PAUSE);
     history.push(left());
     assert!(history.is_sorted_by(|before, after| before + 1 >= *after), "{history:?}");
+}
+
+#[test]
+#[ignore = "it needs thousands of open files; .ci/checks/many-connections.sh runs it"]
+fn a_crowd_of_tls_clients_that_has_left_leaves_its_memory_to_the_locks() {
+    // Only glibc can be asked to return freed memory, and the published server uses musl.
+    if NAMED_PROGRAM.is_some() || !cfg!(target_env = "gnu") {
+        return;
+    }
+
+    let _many_connections = many_connections();
+    let home = tempfile::tempdir().expect("a directory");
+    let (state, socket) = (home.path().join("state"), home.path().join("admin"));
+    let [state, path] = [&state, &socket].map(|path| path.to_str().expect("text"));
+    let limit = budget(80).to_string();
+    let own = ["--durable", "--memory-limit", &limit, "--state-dir", state, "--admin-socket", path];
+    let certificate = Certificate::new();
+    let tls = certificate.arguments();
+    let server = Server::start(&[&own[..], &tls.each_ref().map(String::as_str)].concat());
+    open_tls(&server, &certificate).take(1, "k", 250);
+    std::thread::sleep(MEMORY_PAUSE);
+    let before = megabytes_left(&socket);
+
+    let mut crowd: Vec<_> = (0..3_000).map(|_| open_tls(&server, &certificate)).collect();
+    eventually("the crowd takes the room", || megabytes_left(&socket) < before / 2);
+
+    // The clients that stay are at the top of the heap, which therefore cannot shrink.
+    crowd.drain(..2_990).for_each(Client::reset);
+    eventually("the room is back", || megabytes_left(&socket) >= before * 4 / 5);
+
+    // Closed connections count as free until the next measurement, so wait for that.
+    std::thread::sleep(2 * MEMORY_PAUSE);
+    eventually("the room stays", || megabytes_left(&socket) >= before * 4 / 5);
 }
 
 #[test]
