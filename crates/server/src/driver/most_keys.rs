@@ -130,11 +130,13 @@ pub(super) fn waiters_advice(shared: &Shared, limit: BusyLimit) -> Option<&'stat
              requests; raise it, or find the longest queues with `ticketing-server locks --sort \
              waiters`",
         ),
-        BusyLimit::Memory if table.waiter_count() > table.grant_count() => Some(
-            "the memory for locks is used up, mostly by waiting requests; raise the server's \
+        BusyLimit::Memory if table.waiter_count() > table.key_count() || have_most_keys(table) => {
+            Some(
+                "the memory for locks is used up, mostly by waiting requests; raise the server's \
              memory limit (the log shows which one applies), or find the longest queues with \
              `ticketing-server locks --sort waiters`",
-        ),
+            )
+        }
         _ => None,
     })
 }

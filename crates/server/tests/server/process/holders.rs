@@ -181,6 +181,29 @@ fn waiters_for_held_keys_do_not_excuse_the_holder_at_the_key_limit() {
     assert!(rig.logged("answered Busy").contains("not releasing their locks"));
 }
 
+/// The waiters outnumber the grants here, but not the keys.
+#[test]
+fn a_busy_key_does_not_excuse_a_holder_whose_sets_have_used_up_the_memory() {
+    const WAITER_COUNT: u64 = 12_000;
+    let rig = Rig::with(&["--memory-limit", "32M"]);
+    let (mut holder, mut crowd) = (rig.client().named("holder"), rig.client());
+    holder.take(2, "a", 250);
+    crowd.send(&(1..=WAITER_COUNT).flat_map(|id| acquire(id, 250, 9, "a")).collect::<Vec<_>>());
+    crowd.send(&acquire(WAITER_COUNT + 1, 0, 9, "a"));
+    assert_eq!(crowd.receive(), Reply::TimedOut { request_id: id(WAITER_COUNT + 1) });
+
+    let is_refused = |request| {
+        let keys: Vec<_> = (0..16).map(|key| format!("{request}-{key:0100}")).collect();
+        let keys: Vec<_> = keys.iter().map(String::as_str).collect();
+        holder.send(&acquire_set(request, 0, 250, &keys));
+        matches!(holder.receive(), Reply::Busy { .. })
+    };
+    assert!((3..WAITER_COUNT).any(is_refused), "the memory is not used up");
+
+    assert!(!rig.logged("answered Busy").contains("waiting requests"));
+    assert!(rig.logged("has most keys").contains(r#"name="holder""#));
+}
+
 #[test]
 fn the_clients_of_an_application_count_together() {
     let file = tempfile::NamedTempFile::new().expect("a file");
