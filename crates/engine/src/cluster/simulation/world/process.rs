@@ -84,12 +84,13 @@ impl Process {
         });
     }
 
-    /// Takes a step of shrinking the lock table, which moves its requests.
+    /// Takes a step of shrinking the lock table, which moves its requests. So the searches through
+    /// the table begin again, as they do in a server.
     pub(crate) fn shrink_table(&mut self) {
         if let Some(Member { replica, .. }) = self.view_mut().member {
-            let slot_count = 2 + replica.table().node_count() / 8;
-            replica.table_mut().shrink_by(slot_count);
+            replica.shrink_by(2 + replica.table().node_count() / 8);
         }
+        self.engine.sessions.clients.reset_search();
     }
 
     pub(crate) fn slow_down_exports(&mut self) {
