@@ -254,7 +254,11 @@ async fn a_lost_long_hold_names_its_causes() {
         broker.acquire("k", options).await.expect("free")
     };
     let loss = async |ticket: Ticket| {
-        let work = ticket.hold_while(std::future::pending::<Result<(), Error>>());
+        let end = ticket.lease_end();
+        let work = ticket.hold_while(async {
+            end.await;
+            Ok::<(), Error>(())
+        });
         let error = tokio::time::timeout(PATIENCE, work).await.expect("an end").unwrap_err();
         assert_eq!(error, Error::LeaseEnded);
         error.to_string()
