@@ -6,8 +6,8 @@ use clap::{Command, CommandFactory};
 use ticketing_auth::excerpt;
 
 /// Commands of `ticketing-server` that people try with this program.
-const SERVER_COMMANDS: [&str; 8] =
-    ["check", "cluster", "dev", "drain", "locks", "release", "status", "step-down"];
+const SERVER_COMMANDS: [&str; 9] =
+    ["check", "cluster", "dev", "drain", "history", "locks", "release", "status", "step-down"];
 
 /// Words that people know from flock, redis-cli, etcdctl and kubectl: the command in which each is
 /// an error (empty for any), the words, and their tip.

@@ -2,7 +2,7 @@
 
 use crate::commands::output::{print_in_background, report_as};
 use crate::commands::{
-    certificates, check, cluster, dev, drain, locks, release, status, step_down,
+    certificates, check, cluster, dev, drain, history, locks, release, status, step_down,
 };
 use crate::config::{self, LogFormat, Reading, Settings};
 use crate::lifecycle::role::End;
@@ -82,6 +82,16 @@ enum Command {
     /// also ends it. In a cluster it survives a rolling restart, but may end if most nodes restart
     /// at once.
     Drain(drain::Arguments),
+    /// Show who held a key in the past, using saved logs of servers that had TICKETING_LOG_GRANTS
+    /// set.
+    ///
+    /// It lists the key's locks in the order in which they were granted. No lock is missing from
+    /// the list unless a line says so, provided that the logs are from version 0.1.13 or newer and
+    /// every node logs this key.
+    ///
+    /// The list only shows to whom the server granted the key. A holder may have continued working
+    /// after its lock ended.
+    History(history::Arguments),
     /// Show who holds which keys on a running server, and who is waiting.
     Locks(locks::Arguments),
     /// Force the release of a key. Stop the holder first, because it will not be told that it has
@@ -125,6 +135,7 @@ pub fn main() -> ExitCode {
             }
             Some(Command::Drain(command)) => drain::run(&command, &settings),
             Some(Command::StepDown) => step_down::run(&settings),
+            Some(Command::History(command)) => history::run(&command),
             Some(Command::Locks(command)) => locks::run(&command, &settings),
             Some(Command::Release(command)) => release::run(&command, &settings),
             Some(Command::Status(command)) => status::run(&command, &settings),

@@ -218,7 +218,7 @@ impl Locks {
     }
 }
 
-fn json_lines(lines: &[impl Serialize]) -> serde_json::Result<String> {
+pub(super) fn json_lines(lines: &[impl Serialize]) -> serde_json::Result<String> {
     let mut text = String::new();
     for line in lines {
         push_escaped(&mut text, &serde_json::to_string(line)?);
@@ -272,10 +272,11 @@ fn waiter_table(lines: &[WaiterLine], is_wide: bool) -> String {
 }
 
 /// Returns the cells for the `CLIENT` column (`application@address`) and the `NAME` column.
-fn client_cells(ClientFields { client, application, name }: &ClientFields) -> (String, String) {
+pub(super) fn client_cells(who: &ClientFields) -> (String, String) {
+    let ClientFields { client, application, name } = who;
     let address = client.map_or("-".into(), |address| address.to_string());
     let client = match application {
-        Some(application) => format!("{application}@{address}"),
+        Some(application) => format!("{}@{address}", visible(application)),
         None => address,
     };
     (client, name.as_ref().map_or("-".into(), visible))

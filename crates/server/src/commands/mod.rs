@@ -7,6 +7,7 @@ pub(crate) mod cluster;
 mod cluster_status;
 pub(crate) mod dev;
 pub(crate) mod drain;
+pub(crate) mod history;
 pub(crate) mod locks;
 mod new_cluster;
 mod new_directory;

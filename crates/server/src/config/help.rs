@@ -19,7 +19,7 @@ pub(super) fn adapt(program: Command, arguments: &[OsString]) -> Command {
             &["env-file", "cluster-id", "cluster-slots", "slot", "state-dir"]
         }
         ["cluster", "show", ..] => &["env-file", "cluster-id", "cluster-slots", "slot"],
-        ["certificates" | "cluster" | "dev", ..] => &[],
+        ["certificates" | "cluster" | "dev" | "history", ..] => &[],
         _ => return program,
     };
 

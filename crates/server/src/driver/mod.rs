@@ -272,6 +272,13 @@ impl Shared {
         either!(&mut self.lock().engine, |engine| engine.take_grants(count_max, out))
     }
 
+    /// Whether this is a cluster node that knows no leader.
+    pub(crate) fn is_leaderless(&self) -> bool {
+        self.lock().engine.cluster().is_some_and(|engine| {
+            !engine.is_single() && engine.status(self.clock.now()).leader_slot().is_none()
+        })
+    }
+
     /// Takes the unresponsive clients that were skipped in a queue and have yet to be logged, each
     /// with how long it had been silent.
     pub(crate) fn take_skipped(&self) -> Vec<(ClientInfo, Duration)> {

@@ -1,5 +1,6 @@
 //! The server's life cycle: binding, accepting connections and shutting down.
 
+use super::engine_settings::random;
 use super::role::{End, Role};
 use super::single::report_active;
 use super::start_error::StartError;
@@ -106,7 +107,8 @@ impl Server {
             (error, _) => error,
         };
         let (shared, role) = Role::build(settings, &mut files, ports, clock).map_err(locate)?;
-        let grants = settings.log_grants.as_ref().map(|keys| GrantLogger::start(&shared, keys));
+        let start_logger = |keys| random().map(|run| GrantLogger::start(&shared, keys, run));
+        let grants = settings.log_grants.as_ref().map(start_logger).transpose()?;
         let (mode, fingerprint) = role.identity();
         let acceptor = Arc::new(ClientAcceptor {
             shared,

@@ -1,70 +1,113 @@
 //! Logs the grants of the keys in `TICKETING_LOG_GRANTS`, and how each grant has ended.
 
+use crate::clock::boot_time;
 use crate::config::LoggedKeys;
 use crate::driver::Shared;
 use crate::limits::{
-    GRANT_LINE_COUNT_PER_ROUND_MAX, GRANT_LINE_COUNT_PER_TURN_MAX, GRANT_LOG_PAUSE,
+    GRANT_LINE_COUNT_PER_ROUND_MAX, GRANT_LINE_COUNT_PER_TURN_MAX, GRANT_LOG_LATE_TIME,
+    GRANT_LOG_PAUSE, GRANT_LOG_STALL_TIME_MIN,
 };
 use crate::log_targets;
 use crate::os::log;
 use std::sync::Arc;
+use std::time::Duration;
 use ticketing_engine::requests::statistics::grants::GrantRecord;
 use ticketing_lock_core::GrantChange;
+use tokio::sync::oneshot;
 use tokio::task::{self, JoinSet};
-use tokio::time;
+use tokio::time::timeout;
 use tracing::info;
 
 /// The task that writes the lines. It outlives the server's other tasks, because locks are still
 /// released and revoked while the server stops.
 pub(crate) struct GrantLogger {
-    shared: Arc<Shared>,
+    /// Dropping this tells the task to finish.
+    running: oneshot::Sender<()>,
     task: JoinSet<()>,
 }
 
 impl GrantLogger {
-    /// Must be called before the engine serves its first client or peer.
-    pub(crate) fn start(shared: &Arc<Shared>, keys: &LoggedKeys) -> Self {
+    /// Must be called before the engine serves its first client or peer. `run` is random, and tells
+    /// this process's lines from those of other processes.
+    pub(crate) fn start(shared: &Arc<Shared>, keys: &LoggedKeys, run: [u8; 4]) -> Self {
         shared.log_grants(keys.prefixes());
         let prefixes = keys.to_string();
-        info!(target: log_targets::GRANTS, prefixes, number = 0, "logging grants");
+        let run = base16ct::lower::encode_string(&run);
+        info!(target: log_targets::GRANTS, prefixes, number = 0, run, "logging grants");
 
+        let lateness = Lateness { checked_at: boot_time(), late_until: Duration::ZERO };
+        let writer = Writer { shared: Arc::clone(shared), run, records: Vec::new(), lateness };
+        let (running, stopped) = oneshot::channel();
         let mut task = JoinSet::new();
-        task.spawn(log_for_ever(Arc::clone(shared)));
-        Self { shared: Arc::clone(shared), task }
+        task.spawn(writer.log_until(stopped));
+        Self { running, task }
     }
 
     /// Logs the remaining records of an engine that has stopped.
-    pub(crate) async fn finish(mut self) {
-        self.task.shutdown().await;
-        let mut records = Vec::new();
-        while log_some(&self.shared, &mut records) {}
+    pub(crate) async fn finish(self) {
+        drop(self.running);
+        self.task.join_all().await;
     }
 }
 
-async fn log_for_ever(shared: Arc<Shared>) {
-    let mut records = Vec::new();
-    loop {
-        for _ in 0..GRANT_LINE_COUNT_PER_ROUND_MAX / GRANT_LINE_COUNT_PER_TURN_MAX {
-            if !log_some(&shared, &mut records) {
-                break;
+struct Writer {
+    shared: Arc<Shared>,
+    run: String,
+    /// A buffer that is empty between turns.
+    records: Vec<GrantRecord>,
+    lateness: Lateness,
+}
+
+impl Writer {
+    async fn log_until(mut self, mut stopped: oneshot::Receiver<()>) {
+        while timeout(GRANT_LOG_PAUSE, &mut stopped).await.is_err() {
+            self.lateness.check(boot_time(), self.shared.is_leaderless());
+            for _ in 0..GRANT_LINE_COUNT_PER_ROUND_MAX / GRANT_LINE_COUNT_PER_TURN_MAX {
+                if !self.log_some() {
+                    break;
+                }
+                task::yield_now().await;
             }
-            task::yield_now().await;
         }
-        time::sleep(GRANT_LOG_PAUSE).await;
+
+        while self.log_some() {}
+    }
+
+    /// Logs the oldest records, and returns whether there may be more.
+    fn log_some(&mut self) -> bool {
+        let Self { shared, run, records, lateness } = self;
+        log::count_dropped(shared.take_grants(GRANT_LINE_COUNT_PER_TURN_MAX, records));
+        let is_full = records.len() == GRANT_LINE_COUNT_PER_TURN_MAX;
+
+        for mut record in records.drain(..) {
+            record.is_late |= lateness.check(boot_time(), false);
+            log_one(&record, run);
+        }
+        is_full
     }
 }
 
-/// Logs the oldest records, and returns whether there may be more. `records` is an empty buffer.
-fn log_some(shared: &Shared, records: &mut Vec<GrantRecord>) -> bool {
-    log::count_dropped(shared.take_grants(GRANT_LINE_COUNT_PER_TURN_MAX, records));
-    let is_full = records.len() == GRANT_LINE_COUNT_PER_TURN_MAX;
-    records.drain(..).for_each(|record| log_one(&record));
-    is_full
+/// Knows when lines may be about events that happened much earlier. Its times are those of
+/// [`boot_time`], so that a suspended machine counts as a stall.
+struct Lateness {
+    checked_at: Duration,
+    late_until: Duration,
+}
+
+impl Lateness {
+    /// Returns whether a line that is written `now` is late.
+    fn check(&mut self, now: Duration, is_leaderless: bool) -> bool {
+        if is_leaderless || now > self.checked_at + GRANT_LOG_STALL_TIME_MIN {
+            self.late_until = now + GRANT_LOG_LATE_TIME;
+        }
+        self.checked_at = now;
+        now < self.late_until
+    }
 }
 
 /// The logger quotes and escapes strings such as keys. The token is logged as a string too, because
 /// most JSON parsers would round such a large number.
-fn log_one(record @ GrantRecord { number, token, change, client, .. }: &GrantRecord) {
+fn log_one(record @ GrantRecord { number, token, change, client, .. }: &GrantRecord, run: &str) {
     let key = &*String::from_utf8_lossy(record.key());
     let late = record.is_late.then_some(true);
     let how = match change {
@@ -78,6 +121,7 @@ fn log_one(record @ GrantRecord { number, token, change, client, .. }: &GrantRec
                 client = client.address.map(display),
                 number,
                 late,
+                run,
                 "a lock was granted"
             );
         }
@@ -86,5 +130,29 @@ fn log_one(record @ GrantRecord { number, token, change, client, .. }: &GrantRec
         GrantChange::Withdrawn => "withdrawn",
         GrantChange::Revoked => "revoked",
     };
-    info!(target: log_targets::GRANTS, key, %token, how, number, late, "a lock has ended");
+    info!(target: log_targets::GRANTS, key, %token, how, number, late, run, "a lock has ended");
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn lines_are_late_for_a_second_after_a_stall_or_a_time_without_a_leader() {
+        let mut lateness = Lateness { checked_at: Duration::ZERO, late_until: Duration::ZERO };
+        for (milliseconds, is_leaderless, is_late) in [
+            (500, false, false),
+            (1_001, false, true),
+            (1_500, false, true),
+            (2_000, false, true),
+            (2_001, false, false),
+            (2_100, true, true),
+            (2_600, false, true),
+            (3_099, false, true),
+            (3_100, false, false),
+        ] {
+            let now = Duration::from_millis(milliseconds);
+            assert_eq!(lateness.check(now, is_leaderless), is_late, "at {now:?}");
+        }
+    }
 }

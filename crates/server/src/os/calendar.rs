@@ -4,7 +4,7 @@ use std::time::{Duration, UNIX_EPOCH};
 
 pub(crate) const DAY_SECONDS: u64 = 24 * 60 * 60;
 /// The end of the year 9999. RFC 3339 has no later time.
-const UNIX_SECONDS_MAX: u64 = 253_402_300_799;
+pub(crate) const UNIX_SECONDS_MAX: u64 = 253_402_300_799;
 
 /// Formats a Unix time like `2026-12-22T17:45:08Z`.
 pub(crate) fn date_and_time(unix_seconds: u64) -> String {

@@ -1,13 +1,14 @@
 //! The log of grants: `TICKETING_LOG_GRANTS`.
 
 use super::output::hung;
-use super::rig::Server;
+use super::rig::{Server, command, end};
 use crate::support::{Client, acquire, connect, eventually, handshake, id, release};
 use serde_json::Value;
 use std::fs;
 use std::io::{BufRead, BufReader};
 use std::sync::mpsc;
 use std::thread;
+use std::time::Duration;
 use tempfile::NamedTempFile;
 use ticketing_test_servers::Http;
 use ticketing_test_servers::frames::{acquire_set, release_set};
@@ -59,6 +60,63 @@ fn keys_names_and_fencing_tokens_are_strings_in_json() {
     assert_eq!(values, [Some("42"), Some("true"), Some(&*token.to_string())], "{log}");
     assert_eq!(lines[1]["number"], 1);
     assert_eq!(lines[2]["key"], "4\"é");
+}
+
+/// Runs `history` with `log` as its standard input.
+fn history(arguments: &[&str], log: &[u8]) -> (Option<i32>, String, String) {
+    let file = NamedTempFile::new().expect("a file");
+    fs::write(&file, log).expect("it can be written");
+    let mut command = command(&["history"], &[] as &[(&str, &str)]);
+    command.args(arguments).stdin(file.reopen().expect("it exists"));
+    let ended = end(command);
+    (ended.status.code(), ended.output, ended.errors)
+}
+
+#[test]
+fn history_reads_both_formats_and_tells_the_runs_apart() {
+    let (text, first) = log_after_locks(&["--log-grants=4"]);
+    let (json, second) = log_after_locks(&["--log-grants=4", "--log-format=json"]);
+    // Without the first line of each run, only `run` shows that there were two.
+    let lines = json.lines().chain(text.lines()).filter(|line| !line.contains("logging grants"));
+    let log = lines.collect::<Vec<_>>().join("\n");
+
+    let (code, output, errors) = history(&["4\"é", "--json", "-"], log.as_bytes());
+    assert_eq!((code, &*errors), (Some(0), ""));
+    let rows: Vec<Value> = output.lines().map(|it| serde_json::from_str(it).expect(it)).collect();
+    let kinds: Vec<_> = rows.iter().map(|row| row["row"].clone()).collect();
+    assert_eq!(kinds, ["gap", "lock", "gap", "lock", "gap"], "{output}");
+    for (row, token) in [(&rows[1], first + 1), (&rows[3], second + 1)] {
+        assert_eq!([&row["token"], &row["name"]], [&token.to_string(), "true"], "{output}");
+    }
+
+    let (code, _, errors) = history(&["4", "-"], log.as_bytes());
+    assert!(code == Some(0) && errors.contains("no lock of the key 4;"), "{errors}");
+}
+
+#[test]
+fn history_names_the_file_that_it_cannot_use() {
+    for (file, words) in [("-", "standard input is compressed"), ("absent", "read absent: ")] {
+        let (code, output, errors) = history(&["key", file], b"\x1f\x8b\x08\0");
+        assert!(code == Some(1) && output.is_empty() && errors.contains(words), "{errors}");
+    }
+}
+
+#[test]
+fn the_lines_after_a_pause_of_the_process_are_late() {
+    let file = NamedTempFile::new().expect("a file");
+    let server = Server::start_logging(&["--log-grants=k"], file.reopen().expect("it exists"));
+    let mut client = Client::open(server.address());
+    eventually("the server grants locks", || {
+        client.send(&acquire(2, 0, 9, "other"));
+        matches!(client.receive(), Reply::Granted { .. })
+    });
+
+    client.take(3, "k", 1);
+    server.while_stopped(|| thread::sleep(Duration::from_secs(2)));
+
+    let log = || fs::read_to_string(&file).expect("text");
+    eventually("the lease expires", || log().contains("how=\"expired\""));
+    assert!(log().contains("how=\"expired\" number=2 late=true"), "{}", log());
 }
 
 #[test]

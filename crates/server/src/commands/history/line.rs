@@ -1,0 +1,184 @@
+//! Parses the lines that a server logs about grants and forced releases, as text or as JSON.
+
+use super::time::Time;
+use crate::log_targets;
+use crate::monitoring::client_fields::ClientFields;
+use serde_json::{Map, Value};
+use std::str::FromStr;
+
+/// How the target of each of the server's lines begins.
+const TARGET_START: &str = "ticketing_server::";
+/// The length of a time in a text line, such as `2027-01-04T12:00:00.123456Z`.
+const TIME_SIZE_BYTES: usize = 27;
+
+pub(super) enum Line {
+    Numbered(NumberedLine),
+    Forced(ForcedRelease),
+}
+
+/// A line of the log of grants.
+pub(super) struct NumberedLine {
+    /// Identifies the process. Release 0.1.12 doesn't log it.
+    pub(super) run: Option<u64>,
+    pub(super) number: u64,
+    pub(super) moment: Moment,
+    /// The fencing token and what happened to its lock, if the line is about the wanted key.
+    pub(super) event: Option<(u64, Event)>,
+}
+
+pub(super) enum Event {
+    Granted(ClientFields),
+    Ended { how: String },
+}
+
+/// When a line was written. Of two moments, the smaller one is closer to the event.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Moment {
+    pub(super) time: Time,
+    /// Whether the event may have happened long before `time`.
+    pub(super) is_late: bool,
+}
+
+impl Moment {
+    pub(super) const fn before(time: Time) -> Self {
+        Self { time, is_late: true }
+    }
+
+    /// The event's time, if it is known.
+    pub(super) fn exact(self) -> Option<Time> {
+        (!self.is_late).then_some(self.time)
+    }
+}
+
+/// An operator's release of any key. Its line names only one key of a set.
+pub(super) struct ForcedRelease {
+    pub(super) token: u64,
+    pub(super) time: Time,
+    pub(super) operator: String,
+}
+
+impl Line {
+    /// Returns `None` for any other line, and for a damaged one.
+    pub(super) fn parse(text: &str, key: &str) -> Option<Self> {
+        let fields = Fields::parse(text)?;
+        let time = || Time::parse(fields.text("timestamp")?).ok();
+        let token = || fields.value("token");
+
+        match (fields.text("target")?, fields.text("message")?) {
+            (log_targets::GRANTS, _) => {
+                let number = fields.value("number")?;
+                let run = fields.text("run").and_then(|run| u64::from_str_radix(run, 16).ok());
+                // After its first line, a process may log events from before its start.
+                let is_late = number == 0 || fields.value("late") == Some(true);
+                let moment = Moment { time: time()?, is_late };
+                let is_wanted = fields.text("key") == Some(key);
+                let event = if is_wanted { Some((token()?, fields.event()?)) } else { None };
+                Some(Self::Numbered(NumberedLine { run, number, moment, event }))
+            }
+            (log_targets::ADMIN_OPERATOR, "an operator has released a lock") => {
+                let operator = fields.operator();
+                Some(Self::Forced(ForcedRelease { token: token()?, time: time()?, operator }))
+            }
+            _ => None,
+        }
+    }
+}
+
+/// The fields of a line, by the names that they have in JSON.
+struct Fields(Map<String, Value>);
+
+impl Fields {
+    /// Skips any prefix, such as that of `journalctl`. A client's name can imitate a line of either
+    /// format, so only the first sign of a format counts.
+    fn parse(line: &str) -> Option<Self> {
+        let target_at = line.find(TARGET_START)?;
+        let (start, rest) = line.split_at(target_at);
+        match start.find("{\"") {
+            Some(object_at) => serde_json::from_str(&line[object_at..]).ok().map(Self),
+            None => Self::parse_text(start, rest.trim_end()),
+        }
+    }
+
+    /// `start` ends with the time and the level. `rest` looks like `target: message a=1 b="x y"`.
+    fn parse_text(start: &str, rest: &str) -> Option<Self> {
+        let time = start.split_whitespace().nth_back(1)?;
+        let time = time.get(time.len().checked_sub(TIME_SIZE_BYTES)?..)?;
+        let (target, rest) = rest.split_once(": ")?;
+        let (message, mut rest) = rest.split_at(rest[..rest.find('=')?].rfind(' ')?);
+
+        let fields = [("timestamp", time), ("target", target), ("message", message)];
+        let mut fields = Map::from_iter(fields.map(|(name, value)| (name.into(), value.into())));
+        while let Some((name, tail)) = rest.split_once('=') {
+            let value;
+            (value, rest) = match tail.strip_prefix('"') {
+                Some(quoted) => unescape(quoted)?,
+                None => {
+                    let (word, tail) = tail.split_once(' ').unwrap_or((tail, ""));
+                    (word.to_owned(), tail)
+                }
+            };
+            fields.insert(name.trim_start().into(), value.into());
+        }
+        Some(Self(fields))
+    }
+
+    fn text(&self, name: &str) -> Option<&str> {
+        self.0.get(name)?.as_str()
+    }
+
+    fn value<T: FromStr>(&self, name: &str) -> Option<T> {
+        match self.0.get(name)? {
+            Value::String(text) => text.parse().ok(),
+            other => other.to_string().parse().ok(),
+        }
+    }
+
+    fn event(&self) -> Option<Event> {
+        match self.text("message")? {
+            "a lock was granted" => Some(Event::Granted(ClientFields {
+                client: self.value("client"),
+                application: self.value("application"),
+                name: self.value("name"),
+            })),
+            "a lock has ended" => Some(Event::Ended { how: self.value("how")? }),
+            _ => None,
+        }
+    }
+
+    /// Describes who has forced a release. The name that a token proves is better than an address.
+    fn operator(&self) -> String {
+        match (self.text("released_by"), self.text("operator"), self.value::<u32>("uid")) {
+            (Some(name), ..) => name.to_owned(),
+            (None, Some(address), _) => match self.text("operator_name") {
+                Some(name) => format!("{address} ({name})"),
+                None => address.to_owned(),
+            },
+            (None, None, Some(uid)) => format!("uid {uid}"),
+            (None, None, None) => "a local operator".to_owned(),
+        }
+    }
+}
+
+/// Reads a string with Rust's escapes up to its closing quote. Also returns the text after that.
+fn unescape(text: &str) -> Option<(String, &str)> {
+    let mut value = String::new();
+    let mut characters = text.chars();
+    loop {
+        value.push(match characters.next()? {
+            '"' => return Some((value, characters.as_str())),
+            '\\' => match characters.next()? {
+                '0' => '\0',
+                'n' => '\n',
+                'r' => '\r',
+                't' => '\t',
+                'u' => {
+                    let (digits, rest) = characters.as_str().strip_prefix('{')?.split_once('}')?;
+                    characters = rest.chars();
+                    char::from_u32(u32::from_str_radix(digits, 16).ok()?)?
+                }
+                other => other,
+            },
+            other => other,
+        });
+    }
+}

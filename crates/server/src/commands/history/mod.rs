@@ -1,0 +1,159 @@
+//! `ticketing-server history`: shows who held a key, using saved logs.
+
+mod line;
+mod record;
+#[cfg(test)]
+mod tests;
+mod time;
+mod timeline;
+
+use crate::commands::locks::{json_lines, parse_key};
+use crate::commands::output::{print_list, print_warnings};
+use crate::log_targets;
+use line::Line;
+use record::{Numbering, Record};
+use std::fs::File;
+use std::io::{self, BufRead, BufReader, Read};
+use std::num::NonZeroUsize;
+use std::path::{Path, PathBuf};
+use std::process::ExitCode;
+use ticketing_auth::{visible, visible_path};
+use time::Time;
+
+/// Longer lines are ignored, to bound memory use. The server's own lines are much shorter.
+const LINE_SIZE_BYTES_MAX: u64 = 64 * 1024;
+
+#[derive(clap::Args)]
+pub(crate) struct Arguments {
+    /// The whole key. It is not treated as a prefix.
+    #[arg(value_parser = parse_key)]
+    key: String,
+    /// The logs of all nodes, as text or JSON, in any order. Use - for standard input.
+    #[arg(required = true, value_name = "FILE")]
+    files: Vec<PathBuf>,
+    /// Show the locks around this time instead of the latest ones. Include the time zone, as in
+    /// '2027-01-04 13:00 +01:00' or 2027-01-04T12:00:00.250Z.
+    #[arg(long, value_name = "TIME", value_parser = Time::parse)]
+    at: Option<Time>,
+    /// Show this many locks or, with --at, this many on each side of that time.
+    #[arg(long, value_name = "COUNT", default_value = "10", value_parser = parse_limit)]
+    limit: NonZeroUsize,
+    /// Print a line of JSON for each lock and each gap.
+    #[arg(long)]
+    json: bool,
+}
+
+fn parse_limit(text: &str) -> Result<NonZeroUsize, &'static str> {
+    text.parse().map_err(|_| "expected a number of at least 1")
+}
+
+pub(crate) fn run(arguments: &Arguments) -> Result<ExitCode, Box<dyn std::error::Error>> {
+    let Arguments { key, files, at, limit, json } = arguments;
+    let mut record = Record::new(at.unwrap_or(Time::MAX), limit.get());
+
+    let mut has_grants = false;
+    for path in files {
+        let is_stdin = path == Path::new("-");
+        let name = if is_stdin { "standard input".to_owned() } else { visible_path(path) };
+        let result = match is_stdin {
+            true => read(io::stdin().lock(), key, &mut record),
+            false => File::open(path).and_then(|it| read(BufReader::new(it), key, &mut record)),
+        };
+        let content = result.map_err(|error| format!("cannot read {name}: {error}"))?;
+
+        has_grants |= matches!(content, Content::Grants | Content::MixedGrants);
+        print_warnings(content.warning().map(|warning| format!("{name} {warning}")).as_slice());
+    }
+
+    if !has_grants {
+        return Err("found no lines about grants that this command can read".into());
+    }
+    if record.locks.is_empty() {
+        print_warnings(&[format!(
+            "these logs contain no lock of the key {}; check its spelling, and that it began with \
+             one of the prefixes in TICKETING_LOG_GRANTS",
+            visible(key)
+        )]);
+    }
+
+    let rows = timeline::rows(&record);
+    print_list(&if *json { json_lines(&rows)? } else { timeline::text(&rows, *at) })?;
+    Ok(ExitCode::SUCCESS)
+}
+
+/// What a file has turned out to contain.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Content {
+    Grants,
+    /// Lines of several processes, which can't be told apart because they have no `run`.
+    MixedGrants,
+    /// Lines about grants, none of which could be parsed.
+    UnreadableGrants,
+    Utf16,
+    Binary,
+    NoGrants,
+}
+
+impl Content {
+    /// Judges a file by its first bytes, in case that it has no lines about grants.
+    fn of_start(bytes: &[u8]) -> Self {
+        match bytes {
+            [0xff, 0xfe, ..] | [0xfe, 0xff, ..] => Self::Utf16,
+            _ if bytes.contains(&0) => Self::Binary,
+            _ => Self::NoGrants,
+        }
+    }
+
+    /// The warning that follows the file's name.
+    const fn warning(self) -> Option<&'static str> {
+        Some(match self {
+            Self::Grants => return None,
+            Self::MixedGrants => {
+                "has lines from version 0.1.12 that are out of order or from several nodes, so you \
+                 will see extra gaps; pass each node's log as a separate file, oldest line first"
+            }
+            Self::UnreadableGrants => {
+                "has lines about grants that were changed, for example by wrapping them in other \
+                 JSON; export only the server's own lines, as `journalctl --output cat` does"
+            }
+            Self::Utf16 => {
+                "is encoded as UTF-16; convert it to UTF-8, for example with `iconv -f UTF-16 -t \
+                 UTF-8`"
+            }
+            Self::Binary => "is compressed or is not text; decompress it, or export it as text",
+            Self::NoGrants => {
+                "has no lines about grants; a server only logs them if TICKETING_LOG_GRANTS is \
+                 set, and writes them to standard error"
+            }
+        })
+    }
+}
+
+/// Adds a file's lines to `record`. Lines that can't be parsed are skipped, so they show as gaps.
+fn read(mut file: impl BufRead, key: &str, record: &mut Record) -> io::Result<Content> {
+    let mut content = Content::of_start(file.fill_buf()?);
+    let mut numbering = Numbering::default();
+
+    let mut bytes = Vec::new();
+    while file.by_ref().take(LINE_SIZE_BYTES_MAX).read_until(b'\n', &mut bytes)? > 0 {
+        if bytes.len() as u64 == LINE_SIZE_BYTES_MAX && !bytes.ends_with(b"\n") {
+            file.skip_until(b'\n')?;
+            bytes.clear();
+        }
+
+        let text = String::from_utf8_lossy(&bytes);
+        match Line::parse(&text, key) {
+            Some(Line::Numbered(line)) => {
+                record.add(line, &mut numbering);
+                content = if numbering.is_mixed() { Content::MixedGrants } else { Content::Grants };
+            }
+            Some(Line::Forced(release)) => record.add_forced(release),
+            None if content == Content::NoGrants && text.contains(log_targets::GRANTS) => {
+                content = Content::UnreadableGrants;
+            }
+            None => {}
+        }
+        bytes.clear();
+    }
+    Ok(content)
+}
