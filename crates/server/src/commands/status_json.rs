@@ -29,6 +29,7 @@ pub(crate) fn status_json(status: &StatusText) -> Value {
             "warning" => warnings.push(rest),
             _ if fields.contains_key(name) || files.contains_key(name) => {}
             "leader_slot" if rest == "none" => drop(fields.insert(name.into(), Value::Null)),
+            "operators" => drop(fields.insert(name.into(), rest.split(',').collect())),
             _ if name.starts_with("TICKETING_") => drop(files.insert(name.into(), pairs(rest))),
             _ if TEXTS.contains(&name) => drop(fields.insert(name.into(), rest.into())),
             _ => drop(fields.insert(name.into(), typed(rest))),
@@ -76,6 +77,12 @@ mod tests {
         let first = "mode single\nready false\nTICKETING_TOKEN_FILE tokens=1\n";
         let repeated = format!("{first}ready true\nTICKETING_TOKEN_FILE tokens=2\n");
         assert_eq!(convert(&repeated), convert(first));
+    }
+
+    #[test]
+    fn operators_are_a_list_of_names() {
+        assert_eq!(convert("mode single\noperators 7\n")["operators"], json!(["7"]));
+        assert_eq!(convert("mode single\noperators a,true\n")["operators"], json!(["a", "true"]));
     }
 
     #[test]

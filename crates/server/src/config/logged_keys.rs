@@ -1,7 +1,8 @@
 //! The value of `TICKETING_LOG_GRANTS`.
 
-use super::values::{check_prefix, list_item, parse_switch};
-use std::fmt;
+use super::values::{check_prefix, list_item, parse_switch, resembles_all_keys};
+use std::{fmt, fs};
+use ticketing_auth::excerpt;
 
 const ALL_KEYS: &str = "all-keys";
 
@@ -25,7 +26,7 @@ impl LoggedKeys {
             ALL_KEYS => Err(format!("{ALL_KEYS} must stand alone; remove it or the prefixes")),
             _ if parse_switch(item).is_ok() => Err(format!("this is not a switch; {EXPECTED}")),
             _ if item.contains(' ') => Err("a prefix contains a space; use commas".to_owned()),
-            _ => check_prefix(item).map(|()| item.to_owned()),
+            _ => check_prefix(&format!("the prefix {}", excerpt(item)), item).map(|()| item.into()),
         });
         prefixes.collect::<Result<_, _>>().map(Self)
     }
@@ -34,6 +35,42 @@ impl LoggedKeys {
     pub(crate) fn prefixes(&self) -> impl Iterator<Item = &str> {
         self.0.iter().map(String::as_str)
     }
+
+    /// Warns if the value was probably not meant as a list of prefixes. The warning quotes none of
+    /// them, because every operator can read it in the status.
+    pub(super) fn warning(&self) -> Option<String> {
+        let (mistake, remedy) = if self.prefixes().any(resembles_all_keys) {
+            ("a prefix looks like a misspelling of `all-keys`", "to log every key, use `all-keys`")
+        } else if self.prefixes().any(|prefix| prefix.contains(';')) {
+            ("a prefix contains a semicolon", "separate prefixes with commas")
+        } else if self.is_in_brackets() {
+            ("the value looks like a list in brackets", "use the form billing/,payroll/")
+        } else if matches!(&self.0[..], [only] if is_file(only)) {
+            (
+                "the value looks like a file",
+                "grants go to the server's log, so set it to key prefixes or `all-keys`",
+            )
+        } else {
+            return None;
+        };
+        Some(format!("{mistake}, but it will be matched literally against keys; {remedy}"))
+    }
+
+    /// Whether this is a JSON or YAML list, and not prefixes such as `[eu],[us]`.
+    fn is_in_brackets(&self) -> bool {
+        let list = self.0.join(",");
+        let inner = list.strip_prefix('[').and_then(|rest| rest.strip_suffix(']'));
+        inner.is_some_and(|inner| !inner.contains(']') && !inner.chars().all(char::is_alphanumeric))
+    }
+}
+
+/// Whether a prefix is probably a file to write the log to, or to read prefixes from. A leading
+/// slash is not enough, because keys such as `/locks/a` are common.
+fn is_file(prefix: &str) -> bool {
+    let is_log = prefix.ends_with(".log") || prefix.starts_with("/var/log/");
+    let is_path = ["/", "./", "../", "~/"].iter().any(|start| prefix.starts_with(start));
+    let is_text = [".json", ".jsonl", ".txt"].iter().any(|end| prefix.ends_with(end));
+    is_log || is_path && (is_text || fs::metadata(prefix).is_ok_and(|found| !found.is_dir()))
 }
 
 impl fmt::Display for LoggedKeys {

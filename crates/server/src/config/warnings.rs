@@ -16,7 +16,7 @@ fn state_dir_remedy() -> String {
 }
 
 impl Settings {
-    /// Returns the warnings about env files, about paths and about tokens in variables.
+    /// Returns the warnings about env files, paths, tokens in variables and the logged keys.
     pub(crate) fn warnings(&self) -> Vec<String> {
         let paths = [
             ("TICKETING_TOKEN_FILE", &self.token_file),
@@ -64,6 +64,11 @@ impl Settings {
             }
         }
 
+        if let Some(keys) = &self.log_grants {
+            let found = self.place("TICKETING_LOG_GRANTS", &keys.to_string()).zip(keys.warning());
+            warnings.extend(found.map(|(place, warning)| format!("{place}: {warning}")));
+        }
+
         warnings.iter().map(|warning| without_url_tokens(warning)).collect()
     }
 
@@ -96,6 +101,40 @@ mod tests {
         for variable in paths.iter().filter_map(|arg| arg.get_env()) {
             let start = format!(r"{}: the path /odd\r has invisible", variable.display());
             assert!(warnings.iter().any(|warning| warning.starts_with(&start)), "{start}");
+        }
+    }
+
+    #[test]
+    fn logged_prefixes_that_are_probably_something_else_get_a_warning() {
+        let warnings = |keys| Settings::parse_from(["server", "--log-grants", keys]).warnings();
+        let home = tempfile::tempdir().expect("a directory");
+        let file = tempfile::NamedTempFile::new_in(&home).expect("a file");
+        let [directory, file] = [home.path(), file.path()].map(|it| it.to_str().expect("text"));
+
+        for (keys, expected) in [
+            ("all", "a misspelling of `all-keys`"),
+            ("all_keys", "a misspelling of `all-keys`"),
+            ("hidden/,ALL-KEYS", "a misspelling of `all-keys`"),
+            ("hidden/;payroll/", "a semicolon"),
+            (r#"["hidden/", "payroll/"]"#, "a list in brackets"),
+            (r#"["hidden"]"#, "a list in brackets"),
+            ("[hidden,payroll]", "a list in brackets"),
+            ("[hidden/]", "a list in brackets"),
+            ("hidden.log", "a file"),
+            ("/var/log/hidden", "a file"),
+            ("./hidden.jsonl", "a file"),
+            ("/etc/ticketing/hidden.txt", "a file"),
+            (file, "a file"),
+        ] {
+            let [warning] = &warnings(keys)[..] else { panic!("one warning for {keys}") };
+            assert!(warning.starts_with("TICKETING_LOG_GRANTS: "), "{warning}");
+            assert!(warning.contains(expected) && !warning.contains("hidden"), "{warning}");
+        }
+
+        let usual = "all-keys order- jobs[eu]/ all/ all- allocation /locks/ /locks/a / {user}: \
+                     [eu] [eu],[us] [eu]/ audit.log. Cargo.toml config.json billing/,payroll/";
+        for keys in usual.split(' ').chain([directory]) {
+            assert_eq!(warnings(keys), [""; 0], "{keys}");
         }
     }
 

@@ -6,7 +6,7 @@ use super::token_file::token_list;
 use super::{Facts, Loaded, ReadFile, RightsError};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
-use ticketing_auth::{ClientToken, PROOF_SIZE_BYTES, TokenList, excerpt};
+use ticketing_auth::{ClientToken, PROOF_SIZE_BYTES, TokenList, visible};
 use ticketing_engine::requests::access::logins::{Login, TokenId};
 use ticketing_engine::requests::access::rights::Rights;
 
@@ -41,13 +41,11 @@ impl Leftover {
     /// text. `None` if that application no longer has the prefix.
     fn warning(&self, file: &RightsFile) -> Option<(usize, String)> {
         let Self { heir, gone, prefix } = self;
-        let section = file
-            .sections
-            .iter()
-            .find(|section| section.name == *heir && section.prefixes.contains(prefix))?;
+        let section = file.sections.iter().find(|section| section.name == *heir)?;
+        let at = section.prefixes.iter().position(|other| other == prefix)?;
         let keys = match prefix.is_empty() {
             true => "`all-keys`".into(),
-            false => format!("the prefix {}", excerpt(prefix)),
+            false => format!("the prefix on line {}", section.prefix_lines[at]),
         };
         let text = format!(
             "{heir} has gained {keys} from the deleted application {gone}; delete that line if it \
@@ -286,6 +284,29 @@ impl Applications {
         &self.operators
     }
 
+    /// Returns a line with the rights of each application and operator, for `check`. Not for the
+    /// status, where every operator could read the prefixes.
+    pub(super) fn describe(&self) -> Vec<String> {
+        let applications = self.all.iter().map(|rights| {
+            let name = rights.name();
+            let count = self.tokens.iter().filter(|token| token.rights.name() == name).count();
+            let limit = rights.connection_count_max();
+            let limit = limit.map(|limit| format!(" limit={limit}")).unwrap_or_default();
+            let keys = describe_keys(rights.prefixes());
+            format!("application name={name} tokens={count}{limit} {keys}")
+        });
+
+        let operators = self.operators.all().iter().map(|rights| {
+            let name = rights.name();
+            let right = if rights.may_release() { "release" } else { "read" };
+            let tokens = self.operators.tokens().iter();
+            let count = tokens.filter(|token| token.rights.name() == name).count();
+            let keys = describe_keys(rights.prefixes());
+            format!("operator name={name} right={right} tokens={count} {keys}")
+        });
+        applications.chain(operators).collect()
+    }
+
     /// The name of the first application that has no token.
     pub(super) fn without_token(&self) -> Option<&str> {
         self.all.iter().map(|rights| rights.name()).find(|name| !self.has_token(name))
@@ -309,6 +330,14 @@ impl Applications {
 
     pub(super) fn get(&self, token: &TokenId) -> Option<Login> {
         Some(Login { token: *token, rights: Some(Arc::clone(&self.listed(token)?.rights)) })
+    }
+}
+
+/// Formats key prefixes as a list. A comma is a safe separator, because no prefix contains one.
+fn describe_keys<'a>(prefixes: impl Iterator<Item = &'a [u8]>) -> String {
+    match &Vec::from_iter(prefixes.map(visible))[..] {
+        [only] if only.is_empty() => "all-keys".into(),
+        prefixes => format!("prefixes={}", prefixes.join(",")),
     }
 }
 

@@ -160,6 +160,11 @@ impl Files {
             .collect()
     }
 
+    /// Returns a line with the rights of each application and operator in the rights file.
+    pub(crate) fn describe_rights(&self) -> Vec<String> {
+        self.client_tokens().map(|tokens| tokens.applications().describe()).unwrap_or_default()
+    }
+
     /// The errors in the files, including expired certificates.
     pub(crate) fn faults(&mut self, now_unix_seconds: u64) -> Vec<String> {
         self.watched

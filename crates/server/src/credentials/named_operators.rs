@@ -60,12 +60,16 @@ impl NamedToken {
     }
 }
 
-/// The tokens of a rights file's `operator` lines, in file order.
+/// The operators of a rights file's `operator` lines, and their tokens, both in file order.
 #[derive(Clone, Debug, Default)]
-pub(super) struct NamedOperators(Vec<NamedToken>);
+pub(super) struct NamedOperators {
+    /// Includes the operators that are disabled, which have no token.
+    all: Vec<Arc<OperatorRights>>,
+    tokens: Vec<NamedToken>,
+}
 
 impl NamedOperators {
-    /// Adds the tokens in an operator's token file, and returns any warnings about that file.
+    /// Adds an operator with the tokens in its token file, and returns warnings about that file.
     /// `application_of` returns the name of the application that has a token, if any does.
     ///
     /// A token file that can't be used only disables its operator. If it made the rights file
@@ -80,12 +84,14 @@ impl NamedOperators {
         application_of: impl Fn(&TokenId) -> Option<&'a str>,
     ) -> Result<Vec<String>, String> {
         let OperatorLine { line, name, .. } = operator;
+        let rights = Arc::new(OperatorRights::new(operator));
+        self.all.push(Arc::clone(&rights));
+
         let list = match token_list(token_file) {
             Ok(list) => list,
             Err(fault) => return Ok(vec![format!("operator {name} is disabled: {fault}")]),
         };
 
-        let rights = Arc::new(OperatorRights::new(operator));
         for token in list.tokens() {
             let forms = token.forms().map(|form| ClientToken::new(form).expect("a valid form"));
             let token = NamedToken {
@@ -99,7 +105,7 @@ impl NamedOperators {
                      token of its own, such as the output of `openssl rand -hex 32`"
                 ));
             }
-            self.0.push(token);
+            self.tokens.push(token);
         }
         Ok(list.warnings().to_vec())
     }
@@ -119,12 +125,24 @@ impl NamedOperators {
         })
     }
 
+    /// The `operators` line of the status, or `None` if there are no operators. All names are on
+    /// one line, because the `status --json` of older releases drops repeated lines.
+    pub(super) fn status(&self) -> Option<String> {
+        let mut names: Vec<_> = self.all.iter().map(|rights| rights.name()).collect();
+        names.sort_unstable();
+        (!names.is_empty()).then(|| format!("operators {}", names.join(",")))
+    }
+
+    pub(super) fn all(&self) -> &[Arc<OperatorRights>] {
+        &self.all
+    }
+
     pub(super) fn tokens(&self) -> &[NamedToken] {
-        &self.0
+        &self.tokens
     }
 
     pub(super) fn get(&self, id: &TokenId) -> Option<&NamedToken> {
-        self.0.iter().find(|token| token.ids().any(|other| other == id))
+        self.tokens.iter().find(|token| token.ids().any(|other| other == id))
     }
 
     /// Finds the token that produced `proof`. Checks the proof against every token, so the duration
@@ -134,7 +152,7 @@ impl NamedOperators {
         message: &[u8],
         proof: &[u8; PROOF_SIZE_BYTES],
     ) -> Option<&NamedToken> {
-        let forms = self.0.iter().flat_map(|token| &token.forms);
+        let forms = self.tokens.iter().flat_map(|token| &token.forms);
         let matching = forms.filter(|(_, form)| form.accepts(message, proof));
         self.get(matching.fold(None, |_, (id, _)| Some(id))?)
     }

@@ -174,8 +174,11 @@ impl CredentialStatus {
     }
 
     fn update(&self, files: &mut Files, now_unix_seconds: u64) {
+        let mut lines = files.describe(now_unix_seconds);
+        lines.extend(self.tokens.as_ref().and_then(|all| all.applications().operators().status()));
+
         let facts = CredentialFacts {
-            lines: files.describe(now_unix_seconds),
+            lines,
             faults: files.faults(now_unix_seconds),
             warnings: files.warnings(),
             ends_unix_seconds: files.ends_unix_seconds(),

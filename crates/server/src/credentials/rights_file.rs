@@ -1,5 +1,6 @@
 //! Parses `TICKETING_RIGHTS_FILE`. To keep tokens out of the log, parse errors never quote the
-//! value of a `token` or `token-file` line, or an unrecognised line.
+//! value of a `token` or `token-file` line, or an unrecognised line. Errors and warnings never
+//! quote a prefix either, because every operator can read them in the status.
 
 mod operator_line;
 
@@ -12,8 +13,8 @@ use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use ticketing_auth::{
-    ClientToken, Lookalike, TOKEN_SIZE_BYTES_MAX, TOKEN_SIZE_BYTES_MIN, bare, excerpt,
-    has_placeholder, is_unfilled_token, trimmed_lines, visible, visible_path,
+    ClientToken, Lookalike, TOKEN_SIZE_BYTES_MAX, TOKEN_SIZE_BYTES_MIN, bare, has_placeholder,
+    is_unfilled_token, trimmed_lines, visible, visible_path,
 };
 
 pub(super) use operator_line::OperatorLine;
@@ -42,6 +43,8 @@ pub(super) struct Section {
     /// The `token` and `token-file` entries, each with its line number.
     pub(super) tokens: Vec<(usize, TokenLine)>,
     pub(super) prefixes: Vec<String>,
+    /// The line number of each entry of `prefixes`.
+    pub(super) prefix_lines: Vec<usize>,
     pub(super) connection_count_max: Option<u32>,
     /// The runs of consecutive token lines or key lines, each with the number of its first line.
     groups: Vec<(usize, Group)>,
@@ -63,6 +66,7 @@ impl Section {
     fn add_prefix(&mut self, line: usize, prefix: String) {
         self.record_line(line, Group::Keys);
         self.prefixes.push(prefix);
+        self.prefix_lines.push(line);
     }
 
     /// Warns if the section has at least two runs each of token lines and key lines, which usually
@@ -160,7 +164,8 @@ impl RightsFile {
             ["all-keys"] => self.section()?.add_prefix(line, String::new()),
             ["prefix", value] => {
                 self.section()?.add_prefix(line, prefix(value)?);
-                self.warnings.extend(prefix_warning(value).map(|warning| (line, warning)));
+                let warning = prefix_warning("the prefix", value);
+                self.warnings.extend(warning.map(|warning| (line, warning)));
             }
             ["token", value] => {
                 self.add_tokens(line, TokenLine::Token(Box::new(token(value)?)))?;
@@ -245,8 +250,7 @@ impl RightsFile {
             ));
         }
 
-        let warnings = operator.prefixes.iter().filter_map(|prefix| prefix_warning(prefix));
-        self.warnings.extend(warnings.map(|warning| (line, warning)));
+        self.warnings.extend(operator.warnings().map(|warning| (line, warning)));
         self.operators.push(operator);
         self.token_line_count += 1;
         check_token_count(self.token_line_count)
@@ -279,26 +283,22 @@ fn is_plain(value: &str) -> bool {
 
 fn prefix(value: &str) -> Result<String, String> {
     if value.contains(',') {
-        let value = excerpt(value);
-        return Err(format!(
-            "the prefix {value} contains a comma; put each prefix on its own line"
-        ));
+        return Err("the prefix contains a comma; put each prefix on its own line".into());
     }
-    check_prefix(value).map(|()| value.into())
+    check_prefix("the prefix", value).map(|()| value.into())
 }
 
 /// Warns about a prefix that looks like a placeholder or a comment. Paths and ordinary brackets
-/// don't cause a warning, because they are normal in keys.
-fn prefix_warning(value: &str) -> Option<String> {
+/// don't cause a warning, because they are normal in keys. The warning calls it `subject`.
+fn prefix_warning(subject: &str, value: &str) -> Option<String> {
     let lookalike = match value {
         _ if value.contains("{{") || value.contains("${") => Lookalike::Placeholder,
         _ if has_placeholder(value) => Lookalike::Placeholder,
         _ if value.starts_with('#') => Lookalike::Comment,
         _ => return None,
     };
-    let value = excerpt(value);
     let kind = lookalike.name();
-    Some(format!("the prefix {value} looks like {kind}; it will be matched literally"))
+    Some(format!("{subject} looks like {kind}; it will be matched literally"))
 }
 
 fn token(value: &str) -> Result<ClientToken, String> {

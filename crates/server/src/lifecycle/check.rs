@@ -176,6 +176,7 @@ impl Findings {
         let now = unix_milliseconds() / 1_000;
         let flaws = files.flaws();
         self.notes.extend(files.describe(now));
+        self.notes.extend(files.describe_rights());
         // Other faults, such as an expired certificate, don't prevent the start.
         let others = files.faults(now).into_iter().filter(|fault| !flaws.contains(fault));
         self.notes.extend(others.map(|fault| format!("fault {fault}")));

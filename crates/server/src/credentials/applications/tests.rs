@@ -93,10 +93,10 @@ fn a_mistake_is_named_with_its_line_and_no_token_is_shown() {
         ("token the-secret-of-the-shop", "token-file 'secret'", "line 2: the path contains quotes"),
         (SHOP, "secret", "line 2: the token is 6 bytes"),
         ("#an0tHer-secret-t0ken", SHOP, "line 7: a token of all is already listed for shop"),
-        ("shop/", "shop/*", "line 3: the prefix shop/* ends with *"),
-        ("shop/", "shop/,bank/", "line 3: the prefix shop/,bank/ contains a comma"),
-        ("shop/", "'shop/'", "line 3: the prefix 'shop/' contains quotes"),
-        ("shop/", "sh\u{202e}op/", r"line 3: the prefix sh\u{202e}op/ contains quotes or"),
+        ("shop/", "shop/*", "line 3: the prefix ends with *"),
+        ("shop/", "shop/,bank/", "line 3: the prefix contains a comma"),
+        ("shop/", "'shop/'", "line 3: the prefix contains quotes"),
+        ("shop/", "sh\u{202e}op/", "line 3: the prefix contains quotes or"),
         ("shop/", "shop/ bank/", "line 3: `prefix` takes one value"),
         ("prefix shop/", "prefix", "line 3: `prefix` takes one value"),
         ("prefix shop/", &long, "is longer than the longest"),
@@ -124,9 +124,9 @@ fn what_may_be_a_mistake_is_used_with_a_warning() {
         (SHOP, "secrets/shop.token", "line 2: the token looks like a path"),
         (SHOP, "/run/secrets/not-mounted", "line 2: the token looks like a path"),
         (SHOP, "the-shop-${secret}", "line 2: the token looks like a placeholder"),
-        ("shop/", "$APPLICATION/", "line 3: the prefix $APPLICATION/ looks like a placeholder"),
-        ("shop/", "{{prefix}}", "line 3: the prefix {{prefix}} looks like a placeholder"),
-        ("shop/", "#none", "line 3: the prefix #none looks like a comment"),
+        ("shop/", "$APPLICATION/", "line 3: the prefix looks like a placeholder"),
+        ("shop/", "{{prefix}}", "line 3: the prefix looks like a placeholder"),
+        ("shop/", "#none", "line 3: the prefix looks like a comment"),
     ] {
         let loaded = parse(CLEAN.replacen(right, odd, 1)).expect(odd);
         let warnings = loaded.warnings.concat();
@@ -205,9 +205,9 @@ fn an_application_that_is_deleted_whole_may_leave_its_keys_to_the_one_above() {
         assert_eq!((loaded.refusal, rights(&loaded.value, "the-secret-of-the-bank")), (None, None));
         assert!(rights(&loaded.value, SHOP).expect("accepted").allows(b"bank/old/a"), "{given}");
         let [warning] = &loaded.warnings[..] else { panic!("{given}: {:?}", loaded.warnings) };
-        for words in ["line 1: shop has gained", given.trim_start_matches("prefix "), "bank;"] {
-            assert!(warning.contains(words), "{warning}");
-        }
+        let keys = if given == "all-keys" { "`all-keys`" } else { "the prefix on line 4" };
+        let words = format!("line 1: shop has gained {keys} from the deleted application bank;");
+        assert!(warning.contains(&words), "{warning}");
         let again = |lines| reload(format!("{shop}{lines}").as_bytes(), "", &loaded.value);
         assert_eq!(again(given).expect("valid").warnings, loaded.warnings);
         assert!(again("").expect("valid").warnings.is_empty());

@@ -124,8 +124,8 @@ fn a_mistake_is_named_with_its_line_and_no_token_is_shown() {
         ("operator erin the-secret-of-erin a b", "line 4: expected `read` or `release`"),
         ("operator a/secret= read erin.token a", "line 4: the name is invalid"),
         ("operator erin read 'erin.token' a", "line 4: the path contains quotes"),
-        ("operator erin read erin.token shop/*", "line 4: the prefix shop/* ends with *"),
-        ("operator erin read erin.token a, b", "line 4: the prefix a, contains a comma; separate"),
+        ("operator erin read erin.token shop/*", "line 4: the prefix at position 1 ends with *"),
+        ("operator erin read erin.token a, b", "position 1 contains a comma; separate"),
         ("operator erin read erin.token a all-keys", "`all-keys` does not stand alone"),
         ("operator erin read erin.token all-keys a", "`all-keys` does not stand alone"),
         ("operator erin read erin.token release a", "`release` is among the prefixes"),
@@ -145,6 +145,85 @@ fn a_mistake_is_named_with_its_line_and_no_token_is_shown() {
 
     let many = (0..APPLICATION_TOKEN_COUNT_MAX).map(|at| format!("operator {at} read {at} a\n"));
     assert!(fault(&many.collect::<String>()).contains("more than 256 tokens"));
+}
+
+#[test]
+fn a_remark_gives_no_keys_and_gets_a_warning() {
+    for remark in [
+        "(not billing or payroll)",
+        "(not billing, and read only)",
+        "(not billing",
+        "- billing is with Carol",
+        "-- not all-keys",
+        "– billing",
+        "— billing",
+        "-",
+        "[not billing or payroll]",
+        "{not billing or payroll}",
+        "{{ billing }}",
+        "\"not billing or payroll\"",
+        "'not billing or payroll'",
+        "“not billing or payroll”",
+        "don't touch billing",
+        "1) billing",
+    ] {
+        let mut rig = Rig::start(&OF_ERIN.replace('\n', &format!(" {remark}")), &[]).expect(remark);
+        assert_eq!(rig.login(ERIN), erin(), "{remark}");
+        let [warning] = &rig.files.warnings()[..] else { panic!("one warning for {remark}") };
+        assert!(warning.contains("line 4: the prefix at position 3 looks like the start of a rem"));
+    }
+
+    let message = fault("operator erin release erin.token all-keys (except billing)");
+    assert!(message.contains("`all-keys` does not stand alone"), "{message}");
+}
+
+#[test]
+fn an_operator_with_only_a_remark_has_no_keys_even_if_its_token_is_also_unlimited() {
+    let rig = Rig::start("operator erin release other.token - see Carol", UNLIMITED).expect("ok");
+    let Some(OperatorLogin::Named(rights)) = rig.login(OTHER) else { panic!("a named operator") };
+    assert!(!rights.may_see(b"see") && !rights.may_see(b"-") && !rights.may_see_some(b""));
+}
+
+#[test]
+fn unusual_prefixes_are_kept_without_a_warning() {
+    let keys = "order- jobs[eu]/ all/ all- allocation /locks/ {user}: {cart: {team: f(x) a->b -x";
+    let mut rig = Rig::start(&format!("operator erin read erin.token {keys}"), &[]).expect("valid");
+    assert_eq!(rig.login(ERIN), named("erin", false, &Vec::from_iter(keys.split(' '))));
+    assert_eq!(rig.files.warnings(), [""; 0]);
+}
+
+#[test]
+fn prefixes_that_would_hide_the_operators_own_locks_get_a_warning() {
+    for (keys, expected) in [
+        ("ALL-KEYS", "position 1 looks like a misspelling of `all-keys`"),
+        ("all keys", "position 1 looks like a misspelling of `all-keys`"),
+        ("all_keys", "position 1 looks like a misspelling of `all-keys`"),
+        ("shop/; order-", "position 1 contains a semicolon"),
+        ("a/ shop/;order-", "position 2 contains a semicolon"),
+    ] {
+        let mut rig =
+            Rig::start(&format!("operator erin read erin.token {keys}"), &[]).expect(keys);
+        assert_eq!(rig.login(ERIN), named("erin", false, &Vec::from_iter(keys.split(' '))));
+        let warnings = rig.files.warnings();
+        assert!(matches!(&warnings[..], [only] if only.contains(expected)), "{warnings:?}");
+    }
+}
+
+/// Every operator can read the warnings and faults in the status.
+#[test]
+fn no_warning_or_fault_shows_a_prefix() {
+    let long = "hidden".repeat(30);
+    let odd = ["${hidden}", "hidden*", "hidden,a", "'hidden'", "hid\u{1b}hidden", &long];
+    let only_for_operators = ["hidden#", "hidden-token", "//hidden", "hidden;", "(hidden"];
+    let lines = odd.iter().chain(&["#hidden"]).map(|it| format!("prefix {it}"));
+    let words = odd.iter().chain(&only_for_operators);
+
+    for line in lines.chain(words.map(|it| format!("operator erin read erin.token {it} a"))) {
+        let mut rig = Rig::start("", &[]).expect("valid");
+        rig.replace("rights", &format!("{OF_SHOP}{line}"));
+        let said = rig.faults() + &rig.files.warnings().concat();
+        assert!(said.contains("line 4: the prefix ") && !said.contains("hidden"), "{said}");
+    }
 }
 
 #[test]
@@ -290,4 +369,12 @@ fn without_operator_lines_nodes_report_the_hash_of_0_1_11() {
         let number = Rig::start("", flags).expect("valid").number("operator_tokens");
         assert_eq!(number.to_be_bytes(), released[..4]);
     }
+}
+
+/// Otherwise a cluster would report a difference throughout an upgrade.
+#[test]
+fn with_operator_lines_nodes_report_the_hashes_of_0_1_12() {
+    let lines = [OF_CAROL, OF_ERIN, "operator disabled read missing.token a/"].concat();
+    let rig = Rig::start(&lines, &[]).expect("valid");
+    assert_eq!([rig.number("rights"), rig.number("operator_tokens")], [312_326_098, 2_597_989_577]);
 }

@@ -1,22 +1,28 @@
 //! Parses the line `operator NAME RIGHT TOKEN-FILE KEYS`. It has no defaults, so a forgotten word
 //! never widens an operator's rights.
 
-use super::{check_name, prefix, token_path};
+use super::{check_name, prefix_warning, token_path};
+use crate::config::{check_prefix, resembles_all_keys};
 use std::path::{Path, PathBuf};
-use ticketing_auth::excerpt;
 
 const EXAMPLE: &str = "operator carol read carol.token shop/";
 /// The words with which the lines of a rights file begin.
 const KEYWORDS: [&str; 7] =
     ["all-keys", "application", "connections", "operator", "prefix", "token", "token-file"];
+const DASHES: [char; 3] = ['-', '–', '—'];
+/// The kinds of quotes, each with the characters that word processors substitute for it.
+const QUOTES: [&[char]; 3] = [&['"', '“', '”', '„', '«', '»'], &['\'', '‘', '’'], &['`']];
 
 /// A parsed `operator` line. Its token file hasn't been read yet.
 pub(in crate::credentials) struct OperatorLine {
     pub(in crate::credentials) line: usize,
     pub(in crate::credentials) name: String,
     pub(in crate::credentials) may_release: bool,
+    /// Empty if a remark follows the token file directly. The operator then has no keys.
     pub(in crate::credentials) prefixes: Vec<String>,
     pub(super) token_path: PathBuf,
+    /// Whether the prefixes are followed by a remark without `#`, which is ignored.
+    has_remark: bool,
 }
 
 impl OperatorLine {
@@ -32,16 +38,65 @@ impl OperatorLine {
         };
 
         let token_path = directory.join(token_path(path)?);
+        let remark = remark_start(keys);
+        // `all-keys (except billing)` must not get every key, so this matches the remark too.
         let prefixes = match keys {
             [] => return Err(incomplete()),
             ["all-keys"] => vec![String::new()],
             _ => {
+                let keys = &keys[..remark.unwrap_or(keys.len())];
                 check_single_line(keys)?;
-                keys.iter().map(|word| operators_prefix(word)).collect::<Result<_, _>>()?
+                let prefixes = keys.iter().enumerate().map(|(at, word)| operators_prefix(at, word));
+                prefixes.collect::<Result<_, _>>()?
             }
         };
-        Ok(Self { line, name: (*name).into(), may_release, prefixes, token_path })
+
+        let has_remark = remark.is_some();
+        Ok(Self { line, name: (*name).into(), may_release, prefixes, token_path, has_remark })
     }
+
+    /// Warnings about a remark, and about prefixes that probably match none of the intended keys.
+    pub(super) fn warnings(&self) -> impl Iterator<Item = String> {
+        let remark = self.has_remark.then(|| {
+            format!(
+                "{} looks like the start of a remark, so it is ignored with the rest of the line; \
+                 begin a remark with #",
+                subject(self.prefixes.len())
+            )
+        });
+
+        let of_prefixes = self.prefixes.iter().enumerate().filter_map(|(at, prefix)| {
+            let (mistake, remedy) = if resembles_all_keys(prefix) {
+                ("looks like a misspelling of `all-keys`", "for every key, use only `all-keys`")
+            } else if prefix.contains(';') {
+                ("contains a semicolon", "separate prefixes with spaces only")
+            } else {
+                return prefix_warning(&subject(at), prefix);
+            };
+            Some(format!("{} {mistake}, but it will be matched literally; {remedy}", subject(at)))
+        });
+        remark.into_iter().chain(of_prefixes)
+    }
+}
+
+/// What messages call the prefix with the index `at`, since they must not quote it.
+fn subject(at: usize) -> String {
+    format!("the prefix at position {}", at + 1)
+}
+
+/// Finds the first word that is only dashes, or has an unmatched bracket or quote. A brace only
+/// counts if a later word closes it, because `{user:` is a prefix of keys such as `{user:1}:cart`.
+fn remark_start(words: &[&str]) -> Option<usize> {
+    let count = |word: &str, character: char| word.matches(character).count();
+    let last_closed = words.iter().rposition(|word| count(word, '}') > count(word, '{'));
+
+    words.iter().enumerate().position(|(at, word)| {
+        word.chars().all(|each| DASHES.contains(&each))
+            || count(word, '(') != count(word, ')')
+            || count(word, '[') != count(word, ']')
+            || count(word, '{') > count(word, '}') && Some(at) < last_closed
+            || QUOTES.iter().any(|quotes| word.matches(*quotes).count() % 2 == 1)
+    })
 }
 
 fn incomplete() -> String {
@@ -62,9 +117,9 @@ fn check_single_line(prefixes: &[&str]) -> Result<(), String> {
         } else if KEYWORDS.contains(word) || matches!(*word, "read" | "release") {
             (format!("`{word}` is among the prefixes"), "remove that word")
         } else if word.contains('#') {
-            (format!("the prefix {} contains #", excerpt(word)), "end the prefix before the #")
+            (format!("{} contains #", subject(at)), "end the prefix before the #")
         } else if !is_last && KEYWORDS.iter().any(|keyword| word.ends_with(keyword)) {
-            (format!("the prefix {} ends with a keyword", excerpt(word)), "list that prefix last")
+            (format!("{} ends with a keyword", subject(at)), "list that prefix last")
         } else {
             continue;
         };
@@ -73,15 +128,14 @@ fn check_single_line(prefixes: &[&str]) -> Result<(), String> {
     Ok(())
 }
 
-fn operators_prefix(word: &str) -> Result<String, String> {
+fn operators_prefix(at: usize, word: &str) -> Result<String, String> {
+    let subject = subject(at);
     // The words of such a comment would give the operator more keys.
     if word.starts_with("//") || word.starts_with(';') {
-        return Err(format!("{} looks like a comment; begin a comment with #", excerpt(word)));
+        return Err(format!("{subject} looks like a comment; begin a comment with #"));
     }
-    // The advice that `prefix` gives for a comma, a line for each prefix, only suits applications.
     if word.contains(',') {
-        let word = excerpt(word);
-        return Err(format!("the prefix {word} contains a comma; separate prefixes with spaces"));
+        return Err(format!("{subject} contains a comma; separate prefixes with spaces"));
     }
-    prefix(word)
+    check_prefix(&subject, word).map(|()| word.into())
 }

@@ -216,6 +216,59 @@ fn the_first_line_needs_no_restart_and_deleting_it_revokes_its_token() {
 }
 
 #[test]
+fn check_lists_everyones_rights_and_no_token() {
+    let shop = "application shop\nprefix shop/\nprefix größe:\nprefix shop/a\nconnections 7\n";
+    let pasted = "operator gus read secret-of-the-gus bank/\n";
+    let home = files(&[ERIN, CAROL, shop, pasted]);
+    let flags = ["--listen", "127.0.0.1:0", "--rights-file", &path(&home, "rights"), "check"];
+
+    let Ended { status, output, errors } = run(&flags, &[]);
+    let expected = "TICKETING_RIGHTS_FILE applications=2 tokens=1\n\
+                    application name=all tokens=1 all-keys\n\
+                    application name=shop tokens=0 limit=7 prefixes=größe:,shop/\n\
+                    operator name=erin right=release tokens=1 prefixes=order-,shop/\n\
+                    operator name=carol right=read tokens=1 all-keys\n\
+                    operator name=gus right=read tokens=0 prefixes=bank/\n\
+                    A server would start with these settings.\n";
+    assert_eq!(output, expected);
+    assert!(status.success() && !errors.contains("secret"), "{errors}");
+}
+
+#[test]
+fn the_status_names_the_operators_of_the_file_in_force() {
+    let site = Site::new(&[ERIN, DAN]);
+    let line = || {
+        let status = site.rig.run(&["status"]).output;
+        Vec::from_iter(status.lines().filter(|line| line.starts_with("operators"))).join("\n")
+    };
+    assert_eq!(line(), "operators dan,erin");
+
+    let names = Vec::from_iter((0..250).map(|number| format!("{number:064}")));
+    let many = names.iter().map(|name| format!("operator {name} read missing a/\n"));
+    site.reload(&[DAN, &many.collect::<String>()]);
+    eventually("erin has gone", || line() == format!("operators {},dan", names.join(",")));
+    let status = site.ask("dan", &["status", "--json"]).output;
+    let status: Value = serde_json::from_str(&status).expect("JSON");
+    assert_eq!(status["operators"][250], "dan");
+
+    site.reload(&[]);
+    eventually("the line has gone", || line().is_empty());
+}
+
+#[test]
+fn a_remark_on_an_operators_line_frees_no_other_teams_key() {
+    let site = Site::new(&["operator erin release erin shop/ (not billing or payroll)\n"]);
+    let [own, foreign] = ["shop/1", "billing/1"].map(|key| site.take(&[key]));
+    assert_refused(&site.release("erin", "billing/1", foreign), "may not release this key");
+    assert!(site.release("erin", "shop/1", own).status.success());
+
+    let warning = "line 4: the prefix at position 2 looks like the start of a remark";
+    assert!(site.rig.logged(warning).contains("WARN"));
+    let status = site.ask("erin", &["status"]).output;
+    assert!(status.contains(warning) && status.contains("\nhealthy true\n"), "{status}");
+}
+
+#[test]
 fn a_server_with_an_operator_needs_tls_beyond_loopback() {
     let home = files(&[CAROL]);
     let flags = ["--listen", "192.0.2.1:1", "--rights-file", &path(&home, "rights")];
