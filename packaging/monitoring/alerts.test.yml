@@ -571,7 +571,49 @@ tests:
             value: 1
           - labels: '{alertname="TicketingApplicationLockedOut", severity="warning", job="ticketing-c", application="shop"}'
             value: 1
-      - { expr: *firing, eval_time: 73m, exp_samples: [] }
+      - expr: *firing
+        eval_time: 73m
+        exp_samples:
+          - labels: '{alertname="TicketingApplicationLockedOut", severity="warning", job="ticketing-b", application="shop"}'
+            value: 1
+      - { expr: *firing, eval_time: 77m, exp_samples: [] }
+
+  - name: a service exits on a wrong token, and is restarted with Kubernetes' back-off
+    interval: 1m
+    input_series:
+      # The restarts end up 5 minutes apart, or 6 if the service is slow to start. The token is repaired after half an hour.
+      - series: ticketing_token_connections{job="ticketing-a", instance="a0", application="shop", token="a"}
+        values: 2x59 0x29 2x9
+      - series: ticketing_handshakes_total{job="ticketing-a", instance="a0", outcome="wrong_token"}
+        values: 0x59 3 4 5x2 6x4 7x4 8x4 9x4 10x14
+      - series: ticketing_token_connections{job="ticketing-b", instance="b0", application="shop", token="a"}
+        values: 2x59 0x29 2x9
+      - series: ticketing_handshakes_total{job="ticketing-b", instance="b0", outcome="wrong_token"}
+        values: 0x59 1 2 3x1 4x2 5x3 6x5 7x5 8x5 9x10
+      - series: ticketing_connections{job="ticketing-a", instance="a0"}
+        values: 1x200
+      - series: ticketing_connections{job="ticketing-b", instance="b0"}
+        values: 1x200
+    promql_expr_test:
+      - { expr: *firing, eval_time: 64m, exp_samples: [] }
+      - expr: *firing
+        eval_time: 72m
+        exp_samples:
+          - labels: '{alertname="TicketingApplicationLockedOut", severity="warning", job="ticketing-a", application="shop"}'
+            value: 1
+          - labels: '{alertname="TicketingApplicationLockedOut", severity="warning", job="ticketing-b", application="shop"}'
+            value: 1
+      - expr: count_over_time(ALERTS{alertstate="pending"}[17m])
+        eval_time: 89m
+        exp_samples: []
+      - expr: *firing
+        eval_time: 89m
+        exp_samples:
+          - labels: '{alertname="TicketingApplicationLockedOut", severity="warning", job="ticketing-a", application="shop"}'
+            value: 1
+          - labels: '{alertname="TicketingApplicationLockedOut", severity="warning", job="ticketing-b", application="shop"}'
+            value: 1
+      - { expr: *firing, eval_time: 90m, exp_samples: [] }
 
   - name: failed handshakes and absent applications that lock nobody out
     interval: 1m
@@ -606,8 +648,56 @@ tests:
         values: 1x200
       - series: ticketing_connections{job="ticketing-d", instance="d0"}
         values: 1x200
+      # A stopped application, and one stray client that tries three times.
+      - series: ticketing_token_connections{job="ticketing-e", instance="e0", application="shop", token="a"}
+        values: 2x59 0x30
+      - series: ticketing_handshakes_total{job="ticketing-e", instance="e0", outcome="wrong_token"}
+        values: 0x62 3x27
+      - series: ticketing_connections{job="ticketing-e", instance="e0"}
+        values: 1x200
+      # An application is stopped soon after a rotation, in which its handshakes failed for two minutes.
+      - series: ticketing_token_connections{job="ticketing-f", instance="f0", application="shop", token="a"}
+        values: 2x59 0x30
+      - series: ticketing_handshakes_total{job="ticketing-f", instance="f0", outcome="wrong_token"}
+        values: 0x52 9 18x36
+      - series: ticketing_connections{job="ticketing-f", instance="f0"}
+        values: 1x200
+      # A stopped application, and a stray connection every ten minutes.
+      - series: ticketing_token_connections{job="ticketing-g", instance="g0", application="shop", token="a"}
+        values: 2x59 0x30
+      - series: ticketing_handshakes_total{job="ticketing-g", instance="g0", outcome="wrong_token"}
+        values: 0x49 1x9 2x9 3x9 4x10
+      - series: ticketing_connections{job="ticketing-g", instance="g0"}
+        values: 1x200
     promql_expr_test:
       - { expr: 'count_over_time(ALERTS{alertstate="firing"}[90m])', eval_time: 90m, exp_samples: [] }
+
+  - name: a stopped and a deleted application, beside a scanner
+    interval: 1m
+    input_series:
+      # Stopped at 25h, so its alert ends 12 hours later.
+      - series: ticketing_token_connections{job="ticketing-a", instance="a0", application="shop", token="a"}
+        values: 2x1499 0x720
+      - series: ticketing_handshakes_total{job="ticketing-a", instance="a0", outcome="wrong_token"}
+        values: 0+1x2220
+      # Deleted from the rights file at 13h, so its alert ends a day later.
+      - series: ticketing_token_connections{job="ticketing-b", instance="b0", application="shop", token="a"}
+        values: 2x779 stale
+      - series: ticketing_handshakes_total{job="ticketing-b", instance="b0", outcome="wrong_token"}
+        values: 0+1x2220
+      - series: ticketing_connections{job="ticketing-a", instance="a0"}
+        values: 1x2220
+      - series: ticketing_connections{job="ticketing-b", instance="b0"}
+        values: 1x2220
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 36h50m
+        exp_samples:
+          - labels: '{alertname="TicketingApplicationLockedOut", severity="warning", job="ticketing-a", application="shop"}'
+            value: 1
+          - labels: '{alertname="TicketingApplicationLockedOut", severity="warning", job="ticketing-b", application="shop"}'
+            value: 1
+      - { expr: *firing, eval_time: 37h, exp_samples: [] }
 
   - name: an application that is idle every night, beside a stale cron job
     interval: 1m
@@ -627,26 +717,83 @@ tests:
       # A hung job, or home-made standbys that loop over short waits, which is a known false alarm.
       - series: ticketing_blocked_acquires_total{job="ticketing-a", instance="a0"}
         values: 0+14x15 210x9
-      # A long job with one caller a minute, a burst, and a crowded job of five minutes.
+      - series: ticketing_long_holds{job="ticketing-a", instance="a0"}
+        values: 1x25
+      # A long job with one caller a minute, a burst, and a crowded job of five minutes beside another long hold.
       - series: ticketing_blocked_acquires_total{job="ticketing-b", instance="b0"}
         values: 0+1x25
+      - series: ticketing_long_holds{job="ticketing-b", instance="b0"}
+        values: 1x25
       - series: ticketing_blocked_acquires_total{job="ticketing-c", instance="c0"}
         values: 0 500x24
+      - series: ticketing_long_holds{job="ticketing-c", instance="c0"}
+        values: 1x25
       - series: ticketing_blocked_acquires_total{job="ticketing-d", instance="d0"}
         values: 0+60x5 300x19
+      - series: ticketing_long_holds{job="ticketing-d", instance="d0"}
+        values: 2x5 1x19
       # Standbys and tries time out without being counted as blocked.
       - series: ticketing_acquires_total{job="ticketing-e", instance="e0", outcome="timed_out"}
         values: 0+60x25
       - series: ticketing_blocked_acquires_total{job="ticketing-e", instance="e0"}
         values: 0x25
+      - series: ticketing_long_holds{job="ticketing-e", instance="e0"}
+        values: 1x25
     promql_expr_test:
-      - { expr: *firing, eval_time: 10m, exp_samples: [] }
+      - { expr: *firing, eval_time: 13m, exp_samples: [] }
       - expr: *firing
-        eval_time: 12m
+        eval_time: 14m
         exp_samples:
           - labels: '{alertname="TicketingKeyBlocked", severity="warning", job="ticketing-a"}'
             value: 1
-      - { expr: *firing, eval_time: 18m, exp_samples: [] }
+      - { expr: *firing, eval_time: 20m, exp_samples: [] }
+
+  - name: callers time out together behind a long hold
+    # As on a real Prometheus, scrapes and evaluations don't coincide.
+    interval: 25s
+    input_series:
+      # Eight workers with wait=120, and cron jobs on 20 machines every five minutes. The holders are stopped after 20 minutes.
+      - series: ticketing_blocked_acquires_total{job="ticketing-a", instance="a0"}
+        values: 0x4 8x4 16x4 24x4 32x4 40x4 48x4 56x4 64x4 72x4 72x9
+      - series: ticketing_long_holds{job="ticketing-a", instance="a0"}
+        values: 1x48 0x10
+      - series: ticketing_blocked_acquires_total{job="ticketing-b", instance="b0"}
+        values: 0 20x11 40x11 60x11 80x22
+      - series: ticketing_long_holds{job="ticketing-b", instance="b0"}
+        values: 1x48 0x10
+    promql_expr_test:
+      - { expr: *firing, eval_time: 12m, exp_samples: [] }
+      - expr: *firing
+        eval_time: 17m
+        exp_samples:
+          - labels: '{alertname="TicketingKeyBlocked", severity="warning", job="ticketing-a"}'
+            value: 1
+          - labels: '{alertname="TicketingKeyBlocked", severity="warning", job="ticketing-b"}'
+            value: 1
+      - expr: *firing
+        eval_time: 20m
+        exp_samples:
+          - labels: '{alertname="TicketingKeyBlocked", severity="warning", job="ticketing-a"}'
+            value: 1
+          - labels: '{alertname="TicketingKeyBlocked", severity="warning", job="ticketing-b"}'
+            value: 1
+      - { expr: *firing, eval_time: 23m, exp_samples: [] }
+
+  - name: callers time out behind healthy jobs
+    interval: 1m
+    input_series:
+      # A job runs for a minute in every five, and 20 callers give up each time.
+      - series: ticketing_blocked_acquires_total{job="ticketing-a", instance="a0"}
+        values: 0 20x4 40x4 60x4 80x4 100x4
+      - series: ticketing_long_holds{job="ticketing-a", instance="a0"}
+        values: 0 1 0x3 1 0x3 1 0x3 1 0x3 1 0x3
+      # A crowded job of nine minutes.
+      - series: ticketing_blocked_acquires_total{job="ticketing-b", instance="b0"}
+        values: 0+60x9 540x15
+      - series: ticketing_long_holds{job="ticketing-b", instance="b0"}
+        values: 1x9 0x15
+    promql_expr_test:
+      - { expr: 'count_over_time(ALERTS{alertstate="firing"}[25m])', eval_time: 25m, exp_samples: [] }
 
   - name: an I/O thread is nearly always busy
     interval: 1m

@@ -102,6 +102,8 @@ groups:
 
       # A refused handshake names no application, so look for one that is usually connected and now is not.
       # One that was also away at this time yesterday is probably just idle.
+      # Kubernetes restarts a failing service up to 5 minutes apart, so failures in two consecutive windows count too.
+      # A single wide window would fire after one stray client.
       - alert: TicketingApplicationLockedOut
         expr: |
           avg_over_time(
@@ -109,9 +111,17 @@ groups:
           ) > 0.5
           unless sum by (cluster, namespace, job, application) (ticketing_token_connections) > 0
           unless sum by (cluster, namespace, job, application) (ticketing_token_connections offset 1d) == 0
-          and on (cluster, namespace, job) sum by (cluster, namespace, job) (
-            rate(ticketing_handshakes_total{outcome=~"certificate_refused|tls_failed|wrong_token"}[2m])
-          ) > 0
+          and on (cluster, namespace, job) (
+            sum by (cluster, namespace, job) (
+              rate(ticketing_handshakes_total{outcome=~"certificate_refused|tls_failed|wrong_token"}[2m])
+            ) > 0
+            or sum by (cluster, namespace, job) (
+              rate(ticketing_handshakes_total{outcome=~"certificate_refused|tls_failed|wrong_token"}[7m])
+            ) > 0
+            and sum by (cluster, namespace, job) (
+              rate(ticketing_handshakes_total{outcome=~"certificate_refused|tls_failed|wrong_token"}[7m] offset 7m)
+            ) > 0
+          )
         for: 5m
         labels:
           severity: warning
@@ -218,9 +228,13 @@ groups:
           runbook_url: https://ticketing.example/ticketing/blob/main/docs/src/runbooks.md#ticketingthreadsbusy
 
       # Standbys and tries are not counted, and one caller a minute stays below the threshold.
+      # The window spans the pauses between callers that time out together. It would also span the pauses between the runs
+      # of a healthy job, so a long hold must still exist.
       - alert: TicketingKeyBlocked
-        expr: sum by (cluster, namespace, job) (increase(ticketing_blocked_acquires_total[2m])) > 5
-        for: 10m
+        expr: |
+          sum by (cluster, namespace, job) (increase(ticketing_blocked_acquires_total[6m])) > 15
+          and max by (cluster, namespace, job) (max_over_time(ticketing_long_holds[2m])) > 0
+        for: 12m
         labels:
           severity: warning
         annotations:
