@@ -161,7 +161,7 @@ impl LockRow<'_> {
     }
 }
 
-/// Unknown values are omitted. All values are strings, because most JSON parsers would round a token.
+/// Unknown values are omitted. The others are strings, because JSON parsers would round a token.
 impl Serialize for Row<'_> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         let text = |time: Option<Time>| time.map(|time| time.to_string());
