@@ -14,8 +14,8 @@ impl Time {
     /// Parses a date, a time of day and a zone. Seconds and their fractions are optional.
     pub(super) fn parse(text: &str) -> Result<Self, &'static str> {
         Self::read(text.trim()).ok_or(
-            "expected a date, a time and a time zone, such as '2027-01-04 13:00 +01:00' or \
-             '2027-01-04 12:00:30 UTC'",
+            "expected a date, a time and its offset from UTC, all in one pair of quotes, such as \
+             '2027-01-04 07:00 -05:00' or '2027-01-04 12:00:30 UTC'",
         )
     }
 
