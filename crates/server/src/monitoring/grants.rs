@@ -35,7 +35,8 @@ impl GrantLogger {
         let run = base16ct::lower::encode_string(&run);
         info!(target: log_targets::GRANTS, prefixes, number = 0, run, "logging grants");
 
-        let lateness = Lateness { checked_at: boot_time(), late_until: Duration::ZERO };
+        // A restarted node may have found its leader by the time of the writer's first round.
+        let lateness = Lateness::new(boot_time(), shared.is_leaderless());
         let writer = Writer { shared: Arc::clone(shared), run, records: Vec::new(), lateness };
         let (running, stopped) = oneshot::channel();
         let mut task = JoinSet::new();
@@ -95,6 +96,12 @@ struct Lateness {
 }
 
 impl Lateness {
+    fn new(now: Duration, is_leaderless: bool) -> Self {
+        let mut lateness = Self { checked_at: now, late_until: now };
+        lateness.check(now, is_leaderless);
+        lateness
+    }
+
     /// Returns whether a line that is written `now` is late.
     fn check(&mut self, now: Duration, is_leaderless: bool) -> bool {
         if is_leaderless || now > self.checked_at + GRANT_LOG_STALL_TIME_MIN {
@@ -139,7 +146,7 @@ mod tests {
 
     #[test]
     fn lines_are_late_for_a_second_after_a_stall_or_a_time_without_a_leader() {
-        let mut lateness = Lateness { checked_at: Duration::ZERO, late_until: Duration::ZERO };
+        let mut lateness = Lateness::new(Duration::ZERO, false);
         for (milliseconds, is_leaderless, is_late) in [
             (500, false, false),
             (1_001, false, true),
@@ -154,5 +161,10 @@ mod tests {
             let now = Duration::from_millis(milliseconds);
             assert_eq!(lateness.check(now, is_leaderless), is_late, "at {now:?}");
         }
+    }
+
+    #[test]
+    fn the_first_lines_of_a_node_are_late_even_if_it_finds_its_leader_immediately() {
+        assert!(Lateness::new(Duration::ZERO, true).check(GRANT_LOG_PAUSE, false));
     }
 }
