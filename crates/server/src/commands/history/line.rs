@@ -110,13 +110,7 @@ impl Fields {
         let mut fields = Map::from_iter(fields.map(|(name, value)| (name.into(), value.into())));
         while let Some((name, tail)) = rest.split_once('=') {
             let value;
-            (value, rest) = match tail.strip_prefix('"') {
-                Some(quoted) => unescape(quoted)?,
-                None => {
-                    let (word, tail) = tail.split_once(' ').unwrap_or((tail, ""));
-                    (word.to_owned(), tail)
-                }
-            };
+            (value, rest) = split_value(tail)?;
             fields.insert(name.trim_start().into(), value.into());
         }
         Some(Self(fields))
@@ -155,6 +149,20 @@ impl Fields {
             },
             (None, None, Some(uid)) => format!("uid {uid}"),
             (None, None, None) => "a local operator".to_owned(),
+        }
+    }
+}
+
+/// Splits a field's value from the fields after it. Returns `None` for stray quotes, such as those
+/// of an export as CSV, because every key would be misread.
+fn split_value(text: &str) -> Option<(String, &str)> {
+    match text.strip_prefix('"') {
+        Some(quoted) => {
+            unescape(quoted).filter(|(_, rest)| rest.is_empty() || rest.starts_with(' '))
+        }
+        None => {
+            let (word, rest) = text.split_once(' ').unwrap_or((text, ""));
+            (!word.contains('"')).then(|| (word.to_owned(), rest))
         }
     }
 }

@@ -113,8 +113,8 @@ impl Content {
                  will see extra gaps; pass each node's log as a separate file, oldest line first"
             }
             Self::UnreadableGrants => {
-                "has lines about grants that were changed, for example by wrapping them in other \
-                 JSON; export only the server's own lines, as `journalctl --output cat` does"
+                "has lines about grants that were changed, for example by wrapping them in JSON \
+                 or CSV; export only the server's own lines, as `journalctl --output cat` does"
             }
             Self::Utf16 => {
                 "is encoded as UTF-16; convert it to UTF-8, for example with `iconv -f UTF-16 -t \

@@ -181,7 +181,7 @@ impl Stretch {
         }
 
         if let Some((last, next)) = self.last.zip(later.first)
-            && last.token != next.token
+            && last.token < next.token
             && let Some(lock) = locks.get_mut(&next.token)
         {
             lock.previous = Some(last.token);

@@ -104,6 +104,11 @@ fn the_earliest_time_counts_and_an_uncertain_one_is_marked() {
         // The other node was stalled, and didn't notice.
         (&["a4+1#1L", "b8+1#1"], "[-04] 1:<04- [08-]"),
         (&["a1*9#5 a8-1#6"], "[-01] 1:<01-08 [08-]"),
+        // A node catches up on locks that are older than the other node's log.
+        (
+            &["a8+1#1L a8-1#2L a8+2#3L a8-2#4L a8+3#5L", "b4+3#5"],
+            "[-04] 1:<04-<04 2:<04-<04 3:04- [04-]",
+        ),
     ] {
         assert_eq!(ask(files, Time::MAX, 10), expected, "{files:?}");
     }
@@ -257,12 +262,12 @@ fn a_damaged_line_is_a_gap_and_never_a_false_row() {
     let overlong = format!("{}{line}", "x".repeat(LINE_SIZE_BYTES_MAX as usize));
     let cut = (0..line.find("2 run").expect("a number")).map(|size| format!("{}\n", &line[..size]));
     let timeline = |line: &str| {
-        summary(&record_of(&[&[&log("a0+1#1"), line, &log("a2+3#3")].concat()], KEY, Time::MAX, 9))
+        summary(&record_of(&[&[&log("a0+1#1"), line, &log("a2+33#3")].concat()], KEY, Time::MAX, 9))
     };
 
-    assert_eq!(timeline(&line), "[-00] 1:00- 22:01- 3:02- [02-]");
+    assert_eq!(timeline(&line), "[-00] 1:00- 22:01- 33:02- [02-]");
     for damaged in cut.chain([overlong]) {
-        assert_eq!(timeline(&damaged), "[-00] 1:00- [00-02] 3:02- [02-]", "{damaged}");
+        assert_eq!(timeline(&damaged), "[-00] 1:00- [00-02] 33:02- [02-]", "{damaged}");
     }
 }
 
@@ -273,11 +278,14 @@ fn content(bytes: &[u8]) -> Content {
 #[test]
 fn the_reason_why_a_file_has_no_grants_is_found() {
     let line = log("a1+1#1");
+    let text = format!("{TEXT_START}grants: a lock was granted key=\"k\" token=1 number=1");
     let utf16 = format!("\u{feff}{line}").encode_utf16().flat_map(u16::to_le_bytes).collect();
     for (bytes, expected) in [
         (utf16, Content::Utf16),
         (b"\x1f\x8b\x08\0\0\0\0\0".to_vec(), Content::Binary),
         (json!({ "log": line }).to_string().into_bytes(), Content::UnreadableGrants),
+        (text.replace('"', "\"\"").into_bytes(), Content::UnreadableGrants),
+        (text.replace('"', "\\\"").into_bytes(), Content::UnreadableGrants),
         (format!("{TEXT_START}expiries: a lock key=\"k\"").into_bytes(), Content::NoGrants),
         (Vec::new(), Content::NoGrants),
         // Truncating a file that is being written leaves a hole at its start.

@@ -23,7 +23,9 @@ pub(super) enum Row<'a> {
 #[derive(Clone, Copy)]
 pub(super) struct LockRow<'a> {
     token: u64,
+    /// The times of `lock`, narrowed down by the lines around it.
     granted: Moment,
+    ended: Option<Moment>,
     lock: &'a Lock,
     /// The operator who revoked the lock, if the logs name one.
     revoked_by: Option<&'a str>,
@@ -45,7 +47,7 @@ pub(super) fn rows(record: &Record) -> Vec<Row<'_>> {
         if previous.is_none() && start > 0 {
             rows.push(Row::More);
         } else if previous.is_none() || row.lock.previous != previous {
-            rows.push(gap(record, previous, Some(row.token)));
+            rows.push(gap(record, previous, Some(row)));
         }
         rows.push(Row::Lock(*row));
         previous = Some(row.token);
@@ -60,7 +62,8 @@ fn sorted_locks(record: &Record) -> Vec<LockRow<'_>> {
     for (&token, lock) in &record.locks {
         let is_revoked = lock.end.as_ref().is_some_and(|(_, how)| how == "revoked");
         let revoked_by = record.forced.get(&token).filter(|_| is_revoked).map(|it| &*it.operator);
-        locks.insert(token, LockRow { token, granted: lock.granted, lock, revoked_by });
+        let ended = lock.end.as_ref().map(|(moment, _)| *moment);
+        locks.insert(token, LockRow { token, granted: lock.granted, ended, lock, revoked_by });
     }
 
     // If a stretch has a lock's end but not its grant, the lock was held when the stretch began.
@@ -72,19 +75,32 @@ fn sorted_locks(record: &Record) -> Vec<LockRow<'_>> {
         }
     }
 
+    // A node that catches up logs old locks late, but another node may know when the next one
+    // began. Going down the tokens carries that time back through all of them.
+    for (token, lock) in record.locks.iter().rev() {
+        let next = Moment::before(locks[token].granted.time);
+        if let Some(row) = lock.previous.and_then(|previous| locks.get_mut(&previous)) {
+            row.granted = row.granted.min(next);
+            row.ended = row.ended.map(|ended| ended.min(next));
+        }
+    }
+
     let mut locks: Vec<_> = locks.into_values().collect();
     locks.sort_unstable_by_key(|row| (row.granted.time, row.token));
     locks
 }
 
-/// The gap between the locks with these tokens. `None` stands for an end of the record.
-fn gap(record: &Record, earlier: Option<u64>, later: Option<u64>) -> Row<'static> {
+/// The gap between the lock with the token `earlier` and a later one. `None` stands for an end of
+/// the record.
+fn gap(record: &Record, earlier: Option<u64>, later: Option<&LockRow<'_>>) -> Row<'static> {
+    let to = later.map(|row| {
+        let leading =
+            record.stretches().filter(|it| it.first.is_some_and(|it| it.token == row.token));
+        leading.map(|stretch| stretch.start).fold(row.granted.time, Time::min)
+    });
+
     let following =
         record.stretches().filter(|it| it.last.is_some_and(|it| earlier == Some(it.token)));
-    let leading =
-        record.stretches().filter(|it| it.first.is_some_and(|it| later == Some(it.token)));
-
-    let to = leading.map(|stretch| stretch.start).min();
     let from = following.filter_map(|stretch| stretch.complete_until).max();
     Row::Gap { from: from.filter(|from| to.is_none_or(|to| *from <= to)), to }
 }
@@ -125,13 +141,12 @@ impl LockRow<'_> {
             true => format!("before {time}"),
             false => time.to_string(),
         };
-        let (ended, how) = match &self.lock.end {
-            None => ("not logged".to_owned(), "-".to_owned()),
-            Some((moment, how)) if how == "revoked" => {
-                let operator = self.revoked_by.unwrap_or("an operator or the server");
-                (time(*moment), format!("revoked by {operator}"))
+        let ended = self.ended.map_or("not logged".to_owned(), time);
+        let how = match self.lock.end.as_ref().map_or("-", |(_, how)| how) {
+            "revoked" => {
+                format!("revoked by {}", self.revoked_by.unwrap_or("an operator or the server"))
             }
-            Some((moment, how)) => (time(*moment), how.clone()),
+            how => how.to_owned(),
         };
 
         let (client, name) = client_cells(&self.lock.who);
@@ -139,8 +154,7 @@ impl LockRow<'_> {
     }
 
     fn fields(&self) -> Vec<(&'static str, Option<String>)> {
-        let Self { token, granted, lock: Lock { end, who, .. }, revoked_by } = *self;
-        let ended = end.as_ref().map(|(moment, _)| *moment);
+        let Self { token, granted, ended, lock: Lock { end, who, .. }, revoked_by } = *self;
         let is_end_late = ended.is_some_and(|moment| moment.is_late);
         vec![
             ("token", Some(token.to_string())),
