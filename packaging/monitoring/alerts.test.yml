@@ -718,7 +718,7 @@ tests:
       - series: ticketing_blocked_acquires_total{job="ticketing-a", instance="a0"}
         values: 0+14x15 210x9
       - series: ticketing_long_holds{job="ticketing-a", instance="a0"}
-        values: 1x25
+        values: 1x15 0x9
       # A long job with one caller a minute, a burst, and a crowded job of five minutes beside another long hold.
       - series: ticketing_blocked_acquires_total{job="ticketing-b", instance="b0"}
         values: 0+1x25
@@ -740,13 +740,13 @@ tests:
       - series: ticketing_long_holds{job="ticketing-e", instance="e0"}
         values: 1x25
     promql_expr_test:
-      - { expr: *firing, eval_time: 13m, exp_samples: [] }
+      - { expr: *firing, eval_time: 10m, exp_samples: [] }
       - expr: *firing
-        eval_time: 14m
+        eval_time: 12m
         exp_samples:
           - labels: '{alertname="TicketingKeyBlocked", severity="warning", job="ticketing-a"}'
             value: 1
-      - { expr: *firing, eval_time: 20m, exp_samples: [] }
+      - { expr: *firing, eval_time: 18m, exp_samples: [] }
 
   - name: callers time out together behind a long hold
     # As on a real Prometheus, scrapes and evaluations don't coincide.
@@ -762,9 +762,9 @@ tests:
       - series: ticketing_long_holds{job="ticketing-b", instance="b0"}
         values: 1x48 0x10
     promql_expr_test:
-      - { expr: *firing, eval_time: 12m, exp_samples: [] }
+      - { expr: *firing, eval_time: 10m, exp_samples: [] }
       - expr: *firing
-        eval_time: 17m
+        eval_time: 15m
         exp_samples:
           - labels: '{alertname="TicketingKeyBlocked", severity="warning", job="ticketing-a"}'
             value: 1
@@ -787,11 +787,16 @@ tests:
         values: 0 20x4 40x4 60x4 80x4 100x4
       - series: ticketing_long_holds{job="ticketing-a", instance="a0"}
         values: 0 1 0x3 1 0x3 1 0x3 1 0x3 1 0x3
-      # A crowded job of nine minutes.
+      # The same, but the job takes four minutes, and a single active worker has a long hold all the time.
       - series: ticketing_blocked_acquires_total{job="ticketing-b", instance="b0"}
-        values: 0+60x9 540x15
+        values: 0 20x4 40x4 60x4 80x4 100x4
       - series: ticketing_long_holds{job="ticketing-b", instance="b0"}
-        values: 1x9 0x15
+        values: 1 2x3 1 2x3 1 2x3 1 2x3 1 2x3 1
+      # A crowded job of eight minutes, beside that worker.
+      - series: ticketing_blocked_acquires_total{job="ticketing-c", instance="c0"}
+        values: 0+60x8 480x16
+      - series: ticketing_long_holds{job="ticketing-c", instance="c0"}
+        values: 2x8 1x16
     promql_expr_test:
       - { expr: 'count_over_time(ALERTS{alertstate="firing"}[25m])', eval_time: 25m, exp_samples: [] }
 

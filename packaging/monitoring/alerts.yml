@@ -228,13 +228,15 @@ groups:
           runbook_url: https://ticketing.example/ticketing/blob/main/docs/src/runbooks.md#ticketingthreadsbusy
 
       # Standbys and tries are not counted, and one caller a minute stays below the threshold.
-      # The window spans the pauses between callers that time out together. It would also span the pauses between the runs
-      # of a healthy job, so a long hold must still exist.
+      # The wider window spans the pauses between callers that time out together. It would also span the pauses between the
+      # runs of a healthy job, so it only counts while long holds exist and none has ended.
       - alert: TicketingKeyBlocked
         expr: |
-          sum by (cluster, namespace, job) (increase(ticketing_blocked_acquires_total[6m])) > 15
-          and max by (cluster, namespace, job) (max_over_time(ticketing_long_holds[2m])) > 0
-        for: 12m
+          sum by (cluster, namespace, job) (increase(ticketing_blocked_acquires_total[2m])) > 5
+          or sum by (cluster, namespace, job) (increase(ticketing_blocked_acquires_total[6m])) > 15
+          and max by (cluster, namespace, job) (ticketing_long_holds) > 0
+          unless max by (cluster, namespace, job) (resets(ticketing_long_holds[6m])) > 0
+        for: 10m
         labels:
           severity: warning
         annotations:
