@@ -60,7 +60,7 @@ impl OperatorLine {
         let remark = self.has_remark.then(|| {
             format!(
                 "{} looks like the start of a remark, so it is ignored with the rest of the line; \
-                 begin a remark with #",
+                 put a remark after the last prefix, and begin it with #",
                 subject(self.prefixes.len())
             )
         });
