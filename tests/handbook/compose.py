@@ -1,4 +1,4 @@
-"""Follows the Compose steps of deployment.md without Docker, which .ci/checks/hosts.sh has.
+"""Follows the Compose steps of docker.md without Docker, which .ci/checks/hosts.sh has.
 
 The server runs as the image's user, with the file's settings, and can write only to its mounts.
 It uses the page's ports, so run this in a network namespace of its own.
@@ -13,7 +13,7 @@ from pathlib import Path
 import yaml
 from servers import REPOSITORY, eventually, temporary_processes
 
-PAGE = (REPOSITORY / "docs" / "src" / "deployment.md").read_text()
+PAGE = (REPOSITORY / "docs" / "src" / "docker.md").read_text()
 FILE, START, LOCK = re.findall(r"compose\.py -->\n```\w+\n([^`]*)```", PAGE)
 COMPOSE = yaml.safe_load(FILE)
 (SERVICE,) = COMPOSE["services"].values()
