@@ -1,4 +1,4 @@
-"""Runs the statements of docs/src/fencing.md in the databases they are for.
+"""Runs the statements of docs/src/fencing.md and fenced-writes.md in the databases they are for.
 
 Holders overtake each other, repeat themselves, and round their tokens.
 """
@@ -109,7 +109,7 @@ def check_no_row(database):
 
 
 def check_several_seats(database):
-    claim, sale = around_payment(recipe("Several seats"))
+    claim, sale = around_payment(recipe("Several seats", page="fenced-writes"))
     check_sale(database, claim, sale)
     owners = "SELECT owner FROM seats ORDER BY id"
     database.free_seats()
@@ -126,7 +126,7 @@ def check_several_seats(database):
 
 
 def check_stock(database):
-    claim, sale = around_payment(recipe("A stock"))
+    claim, sale = around_payment(recipe("A stock", page="fenced-writes"))
     assert database.run(claim, FIRST, "a")
     assert database.run(claim + sale, SECOND, "a")
     assert not database.run(sale, FIRST, "a"), "the retry has overtaken the first attempt"
@@ -138,7 +138,7 @@ def check_stock(database):
 
 
 def check_double_click_on_last_item(database):
-    claim, sale = around_payment(recipe("A stock"))
+    claim, sale = around_payment(recipe("A stock", page="fenced-writes"))
     steps, values = statements(claim), {"token": FIRST, "owner": "a"}
     for pause in range(1, len(steps)):
         database.run("DELETE FROM orders;\nUPDATE stock SET amount = 1, fence = 0;", FIRST)
@@ -149,7 +149,7 @@ def check_double_click_on_last_item(database):
 
 
 def check_fence_row(database, other):
-    sql = recipe("Read, decide, write")
+    sql = recipe("Read, decide, write", page="fenced-writes")
     if isinstance(database.cursor, pymysql.cursors.Cursor):
         sql = sql.replace("INSERT", "INSERT IGNORE", 1).replace(" ON CONFLICT DO NOTHING", "")
     assert database.run(sql.partition("SELECT")[0] + "COMMIT;", SECOND)
@@ -192,7 +192,7 @@ def check_mysql():
 @moto.mock_aws
 def check_dynamodb():
     store = DynamoDB()
-    claim, sale = json.loads(recipe("One conditional write", "json"))
+    claim, sale = json.loads(recipe("One conditional write", "json", "fenced-writes"))
     assert not store.run(claim, FIRST), "there is no such seat"
     check_sale(store, claim, sale)
 

@@ -1,4 +1,4 @@
-"""Reads the code of docs/src/fencing.md and docs/src/payments.md."""
+"""Reads the code of docs/src/fencing.md, fenced-writes.md and payments.md."""
 
 import pathlib
 import re
