@@ -137,7 +137,7 @@ def main():
         old = (site.kept / "slot-0" / "token").read_text().strip()
         new = run(site.directory, "openssl", "rand", "-hex", "32").strip()
 
-        # "Rotate the client token" in docs/src/tls.md.
+        # "Rotate the client token" in docs/src/rotation.md.
         for node in site.nodes:
             node.wait_healthy()
             node.accept(old, new)

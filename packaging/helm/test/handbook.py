@@ -45,7 +45,7 @@ PEER_TLS = blocks("Between the pods", "securing.md")
 CLIENT_TLS = blocks("Between clients and pods", "securing.md")
 #: What the reader waits for in `status`.
 ROTATION_SIGNS = re.findall(
-    "`(TICKETING_TOKEN_FILE[ :].*?)`", section("Rotate the client token", "tls.md")
+    "`(TICKETING_TOKEN_FILE[ :].*?)`", section("Rotate the client token", "rotation.md")
 )
 
 
