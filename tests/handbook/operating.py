@@ -1,4 +1,4 @@
-"""Follows the handbook's steps to rotate a leaked client token and to replace a lost node.
+"""Follows the handbook's steps to rotate a leaked token, and to replace the CA and a lost node.
 
 The cluster is that of `cluster new --tls`, and one lock is held throughout the faults.
 """
@@ -7,15 +7,28 @@ import contextlib
 import re
 import shutil
 import signal
+import ssl
 import subprocess
 import sys
 
 import ticketing
-from servers import PATIENCE_SECONDS, SLOTS, eventually, free_address, temporary_processes
+from servers import (
+    PATIENCE_SECONDS,
+    REPOSITORY,
+    SLOTS,
+    eventually,
+    free_address,
+    temporary_processes,
+)
 
 LEASE_SECONDS = 250
 FIRST_LINE = "TICKETING_TOKEN_FILE:1"
 THIRD_LINE = "TICKETING_TOKEN_FILE:3"
+
+PAGE = (REPOSITORY / "docs" / "src" / "rotation.md").read_text()
+CREATE_CA, KEEP_CA = re.findall(r"operating\.py -->\n```sh\n([^`]*)```", PAGE)
+(REFUSED_COUNT,) = re.findall(r"`(handshake_\w+)` line", PAGE)
+(LOG_FILTER,) = re.findall(r"`(TICKETING_LOG=\S+)`", PAGE)
 
 
 def run(directory, *command):
@@ -56,6 +69,11 @@ class Node:
         """The server has client tokens at these places."""
         assert self.connections().keys() - {"removed"} == places
 
+    def trust(self, certificates):
+        """Write the file of the peers' CAs, and have the server read it."""
+        (self.directory / "ca.pem").write_text(certificates)
+        self.process.send_signal(signal.SIGHUP)
+
     def lose(self):
         """End the server, and destroy its files."""
         self.process.kill()
@@ -70,7 +88,9 @@ class Site:
         self.processes = processes
         self.directory = processes.directory
         self.kept = self.directory / "ticketing-cluster"
+        self.new_ca = self.directory / "new-ca"
         self.addresses = [free_address() for _ in SLOTS]
+        self.hosts = ",".join(address.split(":")[0] for address in self.addresses)
         slots = ",".join(f"{address}/{free_address()}" for address in self.addresses)
         run(self.directory, "ticketing-server", "cluster", "new", "--tls", "--slots", slots)
         self.nodes = []
@@ -90,8 +110,7 @@ class Site:
 
     def new_certificates(self):
         """Make a certificate for each slot, and return their folder."""
-        hosts = ",".join(address.split(":")[0] for address in self.addresses)
-        options = ["--hosts", hosts, "--authority", self.kept, "--out", "renewed"]
+        options = ["--hosts", self.hosts, "--authority", self.kept, "--out", "renewed"]
         run(self.directory, "ticketing-server", "certificates", *options)
         return self.directory / "renewed"
 
@@ -131,6 +150,54 @@ def check_refused(broker):
         sys.exit("the old token is accepted")
 
 
+def check_certificate(address, ca):
+    """A node shows its clients a certificate from this CA."""
+    host, port = address.split(":")
+    ssl.get_server_certificate((host, int(port)), ca_certs=ca)
+
+
+def check_missed_program(node):
+    """A node counts and logs a client that rejects its certificate."""
+    assert REFUSED_COUNT in node.ask("status")
+    log = node.directory.with_suffix(".log").read_text()
+    assert re.search(r"DEBUG.*connection refused.*peer=", log)
+
+
+def add_ca(site):
+    """Create a CA, and take step 1 of "Renew or replace the CA"."""
+    run(site.directory, "sh", "-ec", CREATE_CA.replace("HOST0,HOST1,HOST2", site.hosts))
+    both = (site.kept / "ca.pem").read_text() + (site.new_ca / "ca.pem").read_text()
+    (site.kept / "ca.pem").write_text(both)
+    for node in site.nodes:
+        node.trust(both)
+
+
+def replace_ca(site, missed):
+    """Take steps 3 to 6. `missed` is a client that was created before step 1."""
+    for slot, node in enumerate(site.nodes):
+        for name in ("cert.pem", "key.pem"):
+            shutil.copy(site.new_ca / f"slot-{slot}" / name, node.directory)
+        node.process.send_signal(signal.SIGHUP)
+        eventually(check_certificate, site.addresses[slot], site.new_ca / "ca.pem")
+
+    follower = next(slot for slot in SLOTS if "role follower" in site.nodes[slot].ask("status"))
+    with (site.nodes[follower].directory / "node.env").open("a") as settings:
+        print(LOG_FILTER, file=settings)
+    site.restart(follower)
+    eventually(check_missed_program, site.nodes[follower])
+    missed.close()
+
+    for node in site.nodes:
+        node.trust((site.new_ca / "ca.pem").read_text())
+
+    old_key = (site.kept / "ca-key.pem").read_bytes()
+    run(site.directory, "sh", "-ec", KEEP_CA)
+    (backup,) = site.directory.glob("old-ca*")
+    assert (backup / site.kept.name / "ca-key.pem").read_bytes() == old_key
+    for private in (backup, site.kept / "ca-key.pem", site.kept / "slot-0" / "key.pem"):
+        assert private.stat().st_mode & 0o077 == 0, f"other users can read {private}"
+
+
 def main():
     with temporary_processes() as processes:
         site = Site(processes)
@@ -145,7 +212,11 @@ def main():
             node.accept(new, "# old", old)
         with site.broker(old) as broker, broker.acquire("old", wait=PATIENCE_SECONDS, lease=60):
             assert site.connections(THIRD_LINE) > 0
-        with site.broker(new) as broker, contextlib.ExitStack() as stack:
+        with contextlib.ExitStack() as stack:
+            # All clients but `missed` trust the next CA, which replaces the first one below.
+            missed = stack.enter_context(site.broker(new))
+            add_ca(site)
+            broker = stack.enter_context(site.broker(new))
             ticket = broker.acquire("held", wait=PATIENCE_SECONDS, lease=LEASE_SECONDS)
             assert site.connections(FIRST_LINE) > 0
             eventually(check_unused, site, THIRD_LINE)
@@ -160,6 +231,8 @@ def main():
             eventually(check_refused, thief)
             answer = site.nodes[0].ask("release", "stolen", "--token", str(stolen.token))
             assert answer == "stolen released\n"
+
+            replace_ca(site, missed)
 
             # In the end, every node is a replacement, so one of those leads.
             renewed = site.new_certificates()
