@@ -112,8 +112,9 @@ pub(super) fn headline(lines: &[Line]) -> String {
     format!(
         "Compared with each language's usual Redis lock, \
          [our libraries]({HANDBOOK_PAGE}#libraries) are {one:.1} times as fast with one caller, \
-         and {many:.1} times with 16. Those are medians: depending on the language, the ratio \
-         ranges from {one_range} with one caller, and from {many_range} with 16.{}{}",
+         and {many:.1} times with 16 callers that each use their own key. Those are medians: \
+         depending on the language, the ratio ranges from {one_range} with one caller, and from \
+         {many_range} with 16.{}{}",
         slower_libraries(lines, 0, "one caller"),
         slower_libraries(lines, 2, "16 callers"),
     )
@@ -233,7 +234,7 @@ mod tests {
         let text = headline(&lines);
         for part in [
             "are 1.3 times as fast",
-            "and 3.0 times with 16",
+            "and 3.0 times with 16 callers that each use their own key.",
             "from 0.50 to 2.10 with one caller",
             "from 2.00 to 4.00 with 16",
         ] {
