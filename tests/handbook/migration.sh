@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Tests the migration at deploy of the page "Leases and long jobs": migration.sh COMMAND...
+# Tests the script of the page "Migrations at deploy": migration.sh COMMAND...
 # The command runs ./migrate under the key `shop/migrate`, at the server on port 5225.
 set -euo pipefail
 

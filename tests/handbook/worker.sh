@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Tests the single active worker of the page "Leases and long jobs": worker.sh SOURCE COMMAND...
+# Tests the program of the page "A single active worker": worker.sh SOURCE COMMAND...
 # The program holds the key `mailer` at the server on port 5225.
 set -euo pipefail
 
