@@ -191,6 +191,9 @@ def replace_ca(site, missed):
         node.trust((site.new_ca / "ca.pem").read_text())
 
     old_key = (site.kept / "ca-key.pem").read_bytes()
+    # The backup must have the key itself, even if it is kept on another volume.
+    (site.kept / "ca-key.pem").rename(site.directory / "vault.pem")
+    (site.kept / "ca-key.pem").symlink_to(site.directory / "vault.pem")
     run(site.directory, "sh", "-ec", KEEP_CA)
     (backup,) = site.directory.glob("old-ca*")
     assert (backup / site.kept.name / "ca-key.pem").read_bytes() == old_key
