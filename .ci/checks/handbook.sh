@@ -13,6 +13,7 @@ PYTHONPATH=clients/python/src "$PROGRAMS/ticketing-server" dev -- "$python" test
 PATH="$PROGRAMS:$PATH" PYTHONPATH=clients/python/src python3 -B tests/handbook/operating.py
 PATH="$PROGRAMS:$PATH" PYTHONPATH=clients/python/src python3 -B tests/handbook/changing.py
 PATH="$PROGRAMS:$PATH" PYTHONPATH=clients/python/src python3 -B tests/handbook/grant_log.py
+PATH="$PROGRAMS:$PATH" PYTHONPATH=clients/python/src python3 -B tests/handbook/grant_log_faults.py
 PATH="$PROGRAMS:$PATH:/usr/sbin" PYTHONPATH=clients/python/src python3 -B tests/handbook/inspecting.py
 PATH="$PROGRAMS:$PATH:/usr/sbin" PYTHONPATH=clients/python/src unshare --net "$python" -B tests/handbook/compose.py
 .ci/lib/xtask docs --run

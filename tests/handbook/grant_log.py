@@ -1,203 +1,255 @@
-"""Runs the commands of grant-log.md on a real cluster's logs, and on logs with planted gaps."""
+"""Follows grant-log.md on real servers, and asks about the incidents that the log exists for."""
 
-import concurrent.futures
-import contextlib
 import datetime
-import itertools
 import json
 import logging
+import os
 import re
 import subprocess
-import threading
 import time
 
-from servers import REPOSITORY, SLOTS, Cluster, eventually, temporary_processes
-from ticketing import TicketingError
+from grant_log_faults import LIMIT_FOR_ALL, LoggedCluster, history, load, write_logs
+from grant_log_oracle import LATE_SECONDS_MAX, Oracle, Record, lines_by_token, locks
+from servers import REPOSITORY, SLOTS, eventually, free_address, temporary_processes
+from ticketing import Broker
 
 PAGE = (REPOSITORY / "docs" / "src" / "grant-log.md").read_text()
-ASK, LIST_GAPS = re.findall(r"grant_log\.py -->\n```sh\n(.*?)```", PAGE, re.DOTALL)
-SETTINGS = dict(re.findall(r"^(TICKETING_\w+)=(.*)$", PAGE, re.MULTILINE))
-SHOWN_LINES = re.findall(r"^(a lock [a-z ]+) (key=.*)$", PAGE, re.MULTILINE)
-KEY, NOON = "billing/close", "2027-01-04T12:00:00Z"
-WORKER_COUNT = 3
-LOCK_COUNT_PER_PHASE = 100
-# The command takes whole seconds, so a state must last longer than that to be asked about.
-STATE_SECONDS = 1.1
+BLOCKS = "".join(re.findall(r"grant_log\.py -->\n```\w+\n(.*?)```", PAGE, re.DOTALL))
+SETTINGS = dict(re.findall(r"^(TICKETING_\w+)=(.*)$", BLOCKS, re.MULTILINE))
+[COMMAND] = re.findall(r"^ticketing-server history .*$", BLOCKS, re.MULTILINE)
+[HEADING] = re.findall(r"^GRANTED .*$", BLOCKS, re.MULTILINE)
+SHOWN_LINES = dict(re.findall(r"^(a lock [a-z ]+) (key=.*)$", BLOCKS, re.MULTILINE))
+KEY, OTHER_KEY = "billing/close", "payroll/run"
+# The page's time has this offset too.
+ZONE = datetime.timezone(datetime.timedelta(hours=1))
+WAIT_SECONDS = 60
+LONG_LEASE_SECONDS = 250
+SHORT_LEASE_SECONDS = 1
+# After a start or a stall, the nodes may hold an election and then mark their lines as late.
+SETTLING_SECONDS = 3
+CALM_LOCK_COUNT = 30
+# More than the default limit, so that a command which ignored its time would miss the holder.
+LATER_LOCK_COUNT = 15
 
 
-def shell(directory, command):
-    """Run a command that must succeed, and return its lines."""
-    ended = subprocess.run(["sh", "-c", command], cwd=directory, capture_output=True, text=True)
-    assert ended.returncode == 0 and not ended.stderr, ended
-    return ended.stdout.splitlines()
+def acquire(record, broker, name, keys, lease=LONG_LEASE_SECONDS):
+    """Return a ticket and its hold."""
+    return record.acquire(broker, name, keys, wait=WAIT_SECONDS, lease=lease)
 
 
-def ask(directory, at=NOON, node_count=3):
-    """Return the first word of the command's answer, and its objects."""
-    command = ASK.replace(NOON, at).replace("nodes 3", f"nodes {node_count}")
-    verdict, *lines = shell(directory, command)
-    return re.match(r"\w+", verdict)[0], [json.loads(line) for line in lines]
+def expect_logged(read, message, hold):
+    """Check that the log which `read` returns has this message about a lock."""
+    assert re.search(rf"{message}.*{hold.token}", read()), f"not logged: {message}, {hold}"
 
 
-def moment():
-    """Return a time, and let nothing happen around it."""
-    time.sleep(STATE_SECONDS)
-    now = datetime.datetime.now(datetime.timezone.utc).strftime("%Y-%m-%dT%H:%M:%SZ")
-    time.sleep(STATE_SECONDS)
-    return now
+def wait_for_line(cluster, message, hold):
+    """Wait until a node has logged this message about a lock."""
+    eventually(expect_logged, lambda: "".join(map(cluster.log, SLOTS)), message, hold)
 
 
-def admin(cluster, slot, *arguments):
-    """Run one of the server's commands on a node."""
-    socket = cluster.processes.directory / f"node-{slot}.socket"
-    command = ["ticketing-server", *arguments, "--admin-socket", socket]
-    ended = subprocess.run(command, capture_output=True, text=True)
-    assert ended.returncode == 0, ended
-    return ended.stdout
+def force(cluster, hold):
+    """Force a release, and check that it took effect. A stalled cluster may refuse it."""
+    hold.force(cluster, cluster.wait_healthy())
+    expect_logged(lambda: "".join(map(cluster.log, SLOTS)), "a lock has ended", hold)
 
 
-@contextlib.contextmanager
-def load(broker, tokens):
-    """Let workers take locks, and add each fencing token that they receive to a list."""
-    is_over = threading.Event()
-
-    def work():
-        while not is_over.is_set():
-            with (
-                contextlib.suppress(TicketingError),
-                broker.acquire("payroll/run", wait=5, lease=5) as ticket,
-            ):
-                tokens.append(str(ticket.token))
-                is_over.wait(0.005)
-
-    with concurrent.futures.ThreadPoolExecutor(WORKER_COUNT) as pool:
-        workers = [pool.submit(work) for _ in range(WORKER_COUNT)]
-        try:
-            yield
-        finally:
-            is_over.set()
-    for worker in workers:
-        worker.result()
+def judged_history(record, key, paths, *, at=None, limit=LIMIT_FOR_ALL):
+    """Return the rows of a timeline, in which the oracle must find no fault."""
+    rows = history(key, paths, at=at, limit=limit)
+    lines = lines_by_token(path.read_text() for path in paths)
+    faults = list(Oracle(record, key).faults(rows, lines, at=at, limit=limit))
+    assert not faults, faults
+    return rows
 
 
-def expect_count(tokens, count):
-    """Check that the workers have had so many locks."""
-    assert len(tokens) >= count
+def row_of(hold, rows):
+    """Return the row of a lock, which must be listed."""
+    found = [row for row in locks(rows) if row["token"] == str(hold.token)]
+    assert found, f"{hold} is not in {rows}"
+    return found[0]
 
 
-def expect_grants(log, tokens):
-    """Check that a log has the grant of each token."""
-    logged = re.findall(r'"a lock was granted".*?"token":"(\d+)"', log.read_text())
-    assert set(tokens) <= set(logged), f"{log.name} lacks {set(tokens) - set(logged)}"
+def save_logs(cluster, name):
+    """Stop the cluster, which writes its last lines, and return the paths of its logs."""
+    for slot in SLOTS:
+        cluster.stop(slot)
+    return write_logs(cluster.processes.directory / name, list(map(cluster.log, SLOTS)))
 
 
-def lose_the_leader(processes):
-    """A key is held while the leader is killed under load, and is then freed by force."""
-    directory = processes.directory
-    cluster = Cluster(processes, "node", is_durable=True, **SETTINGS)
-    status = eventually(admin, cluster, 0, "status", "--wait-healthy")
-    leader = int(re.search(r"^leader_slot (\d)", status, re.MULTILINE)[1])
-    survivors = [slot for slot in SLOTS if slot != leader]
+def field_names(line):
+    """Return the names of a line's own fields, in either format."""
+    if line.startswith("{"):
+        return json.loads(line).keys() - {"timestamp", "level", "message", "target"}
+    return set(re.findall(r"\b(\w+)=", line))
 
-    tokens = []
+
+def follow_the_page(processes, record):
+    """The page's command shows a holder, and who forced the release of a set."""
+    cluster = LoggedCluster(processes, **SETTINGS)
     with cluster.broker(client_name="close.py") as broker:
-        before = moment()
-        held = broker.acquire(KEY, wait=60, lease=200)
-        with load(broker, tokens):
-            eventually(expect_count, tokens, LOCK_COUNT_PER_PHASE)
-            while_held = moment()
-            cluster.kill(leader)
-            eventually(expect_count, tokens, len(tokens) + LOCK_COUNT_PER_PHASE)
-        admin(cluster, survivors[0], "release", KEY, "--token", str(held.token))
-        after = moment()
-        with broker.acquire("payroll/run", wait=60, lease=5) as last:
-            tokens.append(str(last.token))
-    for slot in survivors:
-        eventually(expect_grants, directory / f"node-{slot}.log", tokens)
+        ticket, held = acquire(record, broker, "close.py", [KEY])
+        while_held = datetime.datetime.now(ZONE)
+        held.release(ticket)
 
-    verdict, lines = ask(directory, while_held)
-    assert verdict == "held" and {line["token"] for line in lines} == {str(held.token)}, lines
-    grant, *ends = lines
-    assert grant["name"] == "close.py", grant
-    assert {end.get("how") for end in ends} == {None, "revoked"}, ends
-    assert any("an operator has released" in end["message"] for end in ends), ends
-    assert ask(directory, after) == ("free", lines)
-    assert ask(directory, before) == ("unknown", [])
-    assert not shell(directory, LIST_GAPS)
+        ticket, forced = acquire(record, broker, "close.py", [OTHER_KEY, KEY])
+        eventually(force, cluster, forced)
+        ticket.abandon()
 
-    # The page's lines have the fields of the leader's. This client has no application.
-    logged = shell(directory, f"grep -F payroll/run node-{leader}.log")[:2]
-    for (message, fields), line in zip(SHOWN_LINES, map(json.loads, logged), strict=True):
-        names = set(re.findall(r"(\w+)=", fields)) - {"application"}
-        assert line["message"] == message, line
-        assert line.keys() == names | {"timestamp", "level", "message", "target"}, line
+        for _ in range(LATER_LOCK_COUNT):
+            ticket, later = acquire(record, broker, "close.py", [KEY])
+            later.release(ticket)
+        wait_for_line(cluster, "a lock has ended", later)
+    paths = save_logs(cluster, "page")
 
+    operator = f"uid {os.getuid()}"
+    for key in (OTHER_KEY, KEY):
+        row = row_of(forced, judged_history(record, key, paths))
+        assert (row["how"], row["revoked_by"]) == ("revoked", operator), row
 
-def write_logs(directory, *logs):
-    """Write a file for each text. `11:58+1#7` means that line 7 grants token 1 at that time.
+    at = while_held.strftime("%Y-%m-%d %H:%M:%S.%f")
+    command, count = re.subn(r"'\d{4}-\d\d-\d\d \d\d:\d\d(?= \+01:00')", f"'{at}", COMMAND)
+    assert count == 1, COMMAND
+    ended = subprocess.run(
+        ["sh", "-c", command], cwd=paths[0].parent, capture_output=True, text=True
+    )
+    assert ended.returncode == 0 and not ended.stderr, ended
+    assert ended.stdout.splitlines()[0].split() == HEADING.split(), ended
+    assert re.search(rf" released +{held.token} +accounts@127\S+ +close\.py$", ended.stdout, re.M)
+    assert re.search(rf" revoked by {operator} +{forced.token} ", ended.stdout), ended
+    asked = while_held.astimezone(datetime.UTC).isoformat(timespec="milliseconds")
+    assert f"you asked about {asked.replace('+00:00', 'Z')}" in ended.stdout, ended
 
-    A `-` is the end of the token's lock, and a `*` is a line about another key. A final `L` marks a
-    late line.
-    """
-    for path in directory.glob("node*.log"):
-        path.unlink()
-    for slot, log in enumerate(logs):
-        lines = ["ticketing-server listening on 127.0.0.1:5225", "7"]
-        for at, kind, token, number, late in re.findall(r"(\S+)([-+*])(\d+)#(\d+)(L?)", log):
-            line = {"timestamp": f"2027-01-04T{at}:00.000000Z", "message": kind, "token": token}
-            line |= {"key": "other" if kind == "*" else KEY, "number": int(number)}
-            line |= {"late": True} if late else {}
-            lines.append(json.dumps(line | ({"how": "released"} if kind == "-" else {})))
-        (directory / f"node-{slot}.log").write_text("\n".join(lines) + "\n")
+    # Only the leader logs all fields, and a node that has just started adds `late`.
+    lines = lines_by_token(path.read_text() for path in paths)[held.token].splitlines()
+    assert SHOWN_LINES.keys() == {"a lock was granted", "a lock has ended"}, SHOWN_LINES
+    for message, shown in SHOWN_LINES.items():
+        logged = set().union(*(field_names(line) for line in lines if message in line))
+        assert logged - {"late"} == field_names(shown), (logged, shown)
 
 
-def plant_gaps(directory):
-    """Whatever is missing or late, the answer is right or unknown."""
-    free = "11:50+1#1 11:55-1#2 12:10*2#3"
-    held = "11:50+1#1 11:55-1#2 11:58+2#3 12:10-2#4"
-    late = "11:50+1#1 12:05-1#2 12:05+2#3 12:10-2#4"
-    for expected, node_count, logs in [
-        ("free 1", 1, [free]),
-        ("held 2", 1, [held]),
-        ("held 2", 3, [held, held]),
-        ("held 2", 3, [held, late, held]),
-        ("unknown", 3, [late]),
-        ("unknown", 3, [held, late, late]),
-        ("unknown", 5, [held, held]),
-        ("unknown", 1, [""]),
-        # The leader died after a grant, which the others only applied after an election.
-        ("unknown", 3, ["11:50+1#1 11:55-1#2 12:05+2#3L 12:10-2#4"] * 2),
-        ("held 2", 3, ["11:50+1#1 11:55-1#2 11:58+2#3L 12:10-2#4"] * 2),
-        # A crash, after which the lock never gets an end.
-        ("unknown", 1, ["11:50+1#1 12:05*2#1"]),
-        ("unknown", 1, ["11:50+1#1"]),
-        # A new identity has lower tokens.
-        ("held 3", 1, ["11:40+9#1 11:45-9#2 11:58+3#1 12:10-3#2"]),
-    ]:
-        write_logs(directory, *logs)
-        verdict, lines = ask(directory, node_count=node_count)
-        found = " ".join([verdict, *{line["token"] for line in lines}])
-        assert found == expected, f"{found}, not {expected}, for {logs}"
+def calm_holds(record, started):
+    """Return enough finished locks that are well clear of the cluster's start and of any stall."""
+    disturbances = [(0, started), *record.stalls, (time.time(), time.time())]
+    holds = [
+        hold
+        for hold in list(record.holds)
+        if all(
+            hold.ended_max + LATE_SECONDS_MAX < start or hold.asked > end + SETTLING_SECONDS
+            for start, end in disturbances
+        )
+    ]
+    assert len(holds) >= CALM_LOCK_COUNT, f"the machine keeps stalling: {record.stalls}"
+    return holds
 
-    for kept in itertools.product([False, True], repeat=len(held.split())):
-        write_logs(directory, " ".join(itertools.compress(held.split(), kept)))
-        expected = "held" if kept[2] and kept[3] else "unknown"
-        assert ask(directory, node_count=1)[0] == expected, kept
 
-    write_logs(directory, held, "11:50+1#1 11:58+2#3 12:05*3#0")
-    gaps = [re.findall(r"node-\d|\d\d:\d\d(?=:)", line) for line in shell(directory, LIST_GAPS)]
-    assert gaps == [["node-1", "11:50", "11:58"], ["node-1", "11:58", "12:05"]], gaps
+def stay_calm(processes, record):
+    """Without faults, a timeline has no gap in the middle, and its times are exact."""
+    cluster = LoggedCluster(processes, **SETTINGS)
+    cluster.wait_healthy()
+    with load(cluster, record, seed=0):
+        holds = eventually(calm_holds, record, time.time())
+    paths = save_logs(cluster, "calm")
 
-    local_time = ASK.replace(NOON, "'2027-01-04 12:00'")
-    ended = subprocess.run(["sh", "-c", local_time], cwd=directory, capture_output=True)
-    assert ended.returncode != 0 and not ended.stdout, ended
+    for key in {key for hold in holds for key in hold.keys}:
+        rows = judged_history(record, key, paths)
+        assert rows[1:-1] == locks(rows), rows
+        for row in (row_of(hold, rows) for hold in holds if key in hold.keys):
+            assert {"granted", "ended", "name"} <= row.keys(), row
+
+
+def hold_across_restarts(processes, record, *, is_durable):
+    """A lock that is held while each node restarts is shown with its grant and its end."""
+    cluster = LoggedCluster(processes, is_durable=is_durable, **SETTINGS)
+    with cluster.broker(client_name="close.py") as broker:
+        ticket, hold = acquire(record, broker, "close.py", [KEY])
+        wait_for_line(cluster, "a lock was granted", hold)
+        for slot in SLOTS:
+            cluster.wait_healthy()
+            cluster.stop(slot)
+            cluster.start(slot)
+
+        cluster.wait_healthy()
+        while_held = time.time()
+        hold.release(ticket)
+        wait_for_line(cluster, "a lock has ended", hold)
+
+    rows = judged_history(record, KEY, save_logs(cluster, "restarts"), at=while_held, limit=1)
+    row = row_of(hold, rows)
+    granted = datetime.datetime.fromisoformat(row.get("granted") or row["granted_before"])
+    assert granted.timestamp() < while_held, row
+    assert (row["name"], row["how"]) == ("close.py", "released"), row
+    assert "ended" in row or "ended_before" in row, row
+
+
+def start_single(processes, name, address):
+    """Start a server without a state directory, and return the path of its log."""
+    socket = str(processes.directory / f"{name}.socket")
+    processes.start(
+        name, "ticketing-server", "--listen", address, "--admin-socket", socket, **SETTINGS
+    )
+    return processes.directory / f"{name}.log"
+
+
+def overrun_a_lease(processes, record):
+    """Both holders are shown when the first one goes on working after its lease."""
+    address = free_address()
+    log = start_single(processes, "single", address)
+    with (
+        Broker(address, client_name="slow.py") as slow,
+        Broker(address, client_name="next.py") as waiter,
+    ):
+        # A stall can use up so short a lease before the client sees the grant.
+        kept, first = eventually(acquire, record, slow, "slow.py", [KEY], SHORT_LEASE_SECONDS)
+        ticket, second = acquire(record, waiter, "next.py", [KEY])
+        while_both_work = time.time()
+        assert not eventually(kept.release)
+        second.release(ticket)
+        eventually(expect_logged, log.read_text, "a lock has ended", second)
+
+    rows = judged_history(record, KEY, [log], at=while_both_work, limit=2)
+    shown = [(row["name"], row["how"]) for row in (row_of(first, rows), row_of(second, rows))]
+    assert shown == [("slow.py", "expired"), ("next.py", "released")], rows
+
+
+def crash_a_plain_server(processes, record):
+    """Both holders are shown when a server forgets the first one's lock in a crash."""
+    address = free_address()
+    logs = [start_single(processes, "crashed", address)]
+    with Broker(address, client_name="old.py") as old, Broker(address, client_name="new.py") as new:
+        kept, first = acquire(record, old, "old.py", [KEY])
+        eventually(expect_logged, logs[0].read_text, "a lock was granted", first)
+        with processes.running["crashed"] as process:
+            process.kill()
+
+        logs.append(start_single(processes, "restarted", address))
+        ticket, second = acquire(record, new, "new.py", [KEY])
+        while_both_work = time.time()
+        second.release(ticket)
+        kept.abandon()
+        eventually(expect_logged, logs[1].read_text, "a lock has ended", second)
+
+    # The oracle can't judge this timeline, since it assumes that a key has one lock at a time.
+    paths = write_logs(processes.directory / "crash", ["".join(log.read_text() for log in logs)])
+    rows = history(KEY, paths, at=while_both_work, limit=2)
+    assert [row["row"] for row in rows] == ["gap", "lock", "gap", "lock", "gap"], rows
+    assert row_of(first, rows)["name"] == "old.py", rows
+    assert not row_of(first, rows).keys() & {"ended", "ended_before", "how"}, rows
+    assert row_of(second, rows)["name"] == "new.py", rows
+
+
+def run(scenario, **options):
+    """Run a scenario with its own servers and record."""
+    with Record() as record, temporary_processes() as processes:
+        scenario(processes, record, **options)
 
 
 if __name__ == "__main__":
-    # Releases fail while the leader is down, and the client warns of each.
+    # The client warns of each lost connection and each overrun lease.
     logging.getLogger("ticketing").setLevel(logging.ERROR)
-    with temporary_processes() as running:
-        plant_gaps(running.directory)
-    with temporary_processes() as running:
-        lose_the_leader(running)
+    run(follow_the_page)
+    run(stay_calm)
+    run(hold_across_restarts, is_durable=True)
+    run(hold_across_restarts, is_durable=False)
+    run(overrun_a_lease)
+    run(crash_a_plain_server)
     print("the log of grants: passed")

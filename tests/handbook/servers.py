@@ -92,6 +92,14 @@ class Cluster:
         with self.processes.running[f"{self.name}-{slot}"] as process:
             process.kill()
 
+    def admin(self, slot, *arguments):
+        """Run one of the server's commands on a node. It must succeed. Return its output."""
+        socket = self.processes.directory / f"{self.name}-{slot}.socket"
+        command = ["ticketing-server", *arguments, "--admin-socket", socket]
+        ended = subprocess.run(command, capture_output=True, text=True)
+        assert ended.returncode == 0, ended
+        return ended.stdout
+
     def broker(self, **options):
         """Return a new client of this cluster."""
         token = self.settings["TICKETING_TOKEN"]
