@@ -752,32 +752,32 @@ tests:
     # As on a real Prometheus, scrapes and evaluations don't coincide.
     interval: 25s
     input_series:
-      # Eight workers with wait=120, and cron jobs on 20 machines every five minutes. The holders are stopped after 20 minutes.
+      # Eight workers with wait=120, and cron jobs on 20 machines every five minutes. The holders are stopped after 25 minutes.
       - series: ticketing_blocked_acquires_total{job="ticketing-a", instance="a0"}
-        values: 0x4 8x4 16x4 24x4 32x4 40x4 48x4 56x4 64x4 72x4 72x9
+        values: 0x4 8x4 16x4 24x4 32x4 40x4 48x4 56x4 64x4 72x4 80x4 88x4 96x14
       - series: ticketing_long_holds{job="ticketing-a", instance="a0"}
-        values: 1x48 0x10
+        values: 1x60 0x10
       - series: ticketing_blocked_acquires_total{job="ticketing-b", instance="b0"}
-        values: 0 20x11 40x11 60x11 80x22
+        values: 0 20x11 40x11 60x11 80x11 100x22
       - series: ticketing_long_holds{job="ticketing-b", instance="b0"}
-        values: 1x48 0x10
+        values: 1x60 0x10
     promql_expr_test:
       - { expr: *firing, eval_time: 10m, exp_samples: [] }
       - expr: *firing
-        eval_time: 15m
+        eval_time: 24m
         exp_samples:
           - labels: '{alertname="TicketingKeyBlocked", severity="warning", job="ticketing-a"}'
             value: 1
           - labels: '{alertname="TicketingKeyBlocked", severity="warning", job="ticketing-b"}'
             value: 1
       - expr: *firing
-        eval_time: 20m
+        eval_time: 25m
         exp_samples:
           - labels: '{alertname="TicketingKeyBlocked", severity="warning", job="ticketing-a"}'
             value: 1
           - labels: '{alertname="TicketingKeyBlocked", severity="warning", job="ticketing-b"}'
             value: 1
-      - { expr: *firing, eval_time: 23m, exp_samples: [] }
+      - { expr: *firing, eval_time: 28m, exp_samples: [] }
 
   - name: callers time out behind healthy jobs
     interval: 1m
@@ -797,6 +797,15 @@ tests:
         values: 0+60x8 480x16
       - series: ticketing_long_holds{job="ticketing-c", instance="c0"}
         values: 2x8 1x16
+      # A long job that is only crowded for its first eight minutes, and one whose callers retry once.
+      - series: ticketing_blocked_acquires_total{job="ticketing-d", instance="d0"}
+        values: 0+60x8 480x16
+      - series: ticketing_long_holds{job="ticketing-d", instance="d0"}
+        values: 1x25
+      - series: ticketing_blocked_acquires_total{job="ticketing-e", instance="e0"}
+        values: 0 20x4 40x19
+      - series: ticketing_long_holds{job="ticketing-e", instance="e0"}
+        values: 1x25
     promql_expr_test:
       - { expr: 'count_over_time(ALERTS{alertstate="firing"}[25m])', eval_time: 25m, exp_samples: [] }
 
