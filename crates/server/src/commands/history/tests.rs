@@ -104,6 +104,8 @@ fn the_earliest_time_counts_and_an_uncertain_one_is_marked() {
         // The other node was stalled, and didn't notice.
         (&["a4+1#1L", "b8+1#1"], "[-04] 1:<04- [08-]"),
         (&["a1*9#5 a8-1#6"], "[-01] 1:<01-08 [08-]"),
+        // A node whose clock is behind must not change the times of locks that it hasn't logged.
+        (&["a7+1#1 a7-1#2 a8+2#3", "b2+2#9"], "[-02] 2:02- [-07] 1:07-07 [-]"),
         // A node catches up on locks that are older than the other node's log.
         (
             &["a8+1#1L a8-1#2L a8+2#3L a8-2#4L a8+3#5L", "b4+3#5"],

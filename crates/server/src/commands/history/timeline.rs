@@ -79,9 +79,10 @@ fn sorted_locks(record: &Record) -> Vec<LockRow<'_>> {
     // began. Going down the tokens carries that time back through all of them.
     for (token, lock) in record.locks.iter().rev() {
         let next = Moment::before(locks[token].granted.time);
+        let narrow = |moment: Moment| if moment.is_late { moment.min(next) } else { moment };
         if let Some(row) = lock.previous.and_then(|previous| locks.get_mut(&previous)) {
-            row.granted = row.granted.min(next);
-            row.ended = row.ended.map(|ended| ended.min(next));
+            row.granted = narrow(row.granted);
+            row.ended = row.ended.map(narrow);
         }
     }
 
