@@ -809,6 +809,16 @@ tests:
     promql_expr_test:
       - { expr: 'count_over_time(ALERTS{alertstate="firing"}[25m])', eval_time: 25m, exp_samples: [] }
 
+  - name: a healthy long job is crowded for eight and a half minutes
+    interval: 15s
+    input_series:
+      - series: ticketing_blocked_acquires_total{job="ticketing-a", instance="a0"}
+        values: 0 0+15x34 510x65
+      - series: ticketing_long_holds{job="ticketing-a", instance="a0"}
+        values: 1x101
+    promql_expr_test:
+      - { expr: 'count_over_time(ALERTS{alertstate="firing"}[25m])', eval_time: 25m, exp_samples: [] }
+
   - name: an I/O thread is nearly always busy
     interval: 1m
     input_series:

@@ -230,12 +230,12 @@ groups:
       # Standbys and tries are not counted, and one caller a minute stays below the threshold.
       # The wider window spans the pauses between callers that time out together. It would also span the pauses between the
       # runs of a healthy job, so it only counts while long holds exist and none has ended. The earlier copy of that
-      # window keeps a few minutes of failures from lasting through `for`.
+      # window keeps a few minutes of failures from lasting through `for`, so its offset must be longer than that.
       - alert: TicketingKeyBlocked
         expr: |
           sum by (cluster, namespace, job) (increase(ticketing_blocked_acquires_total[2m])) > 5
           or sum by (cluster, namespace, job) (increase(ticketing_blocked_acquires_total[6m])) > 15
-          and sum by (cluster, namespace, job) (increase(ticketing_blocked_acquires_total[6m] offset 10m)) > 15
+          and sum by (cluster, namespace, job) (increase(ticketing_blocked_acquires_total[6m] offset 11m)) > 15
           and max by (cluster, namespace, job) (ticketing_long_holds) > 0
           unless max by (cluster, namespace, job) (resets(ticketing_long_holds[6m])) > 0
         for: 10m
