@@ -221,6 +221,8 @@ fn check_lists_everyones_rights_and_no_token() {
     let pasted = "operator gus read secret-of-the-gus bank/\n";
     let home = files(&[ERIN, CAROL, shop, pasted]);
     let flags = ["--listen", "127.0.0.1:0", "--rights-file", &path(&home, "rights"), "check"];
+    // The default would add a warning on a machine with a low limit on open files.
+    let flags = [&["--max-connections", "100"], &flags[..]].concat();
 
     let Ended { status, output, errors } = run(&flags, &[]);
     let expected = "TICKETING_RIGHTS_FILE applications=2 tokens=1\n\
