@@ -17,7 +17,7 @@ use ticketing_wire_codec::{Reply, ReplyRules, Token, VERDICT_ACCEPTED};
 
 const MEGABYTE: u64 = 1_000_000;
 /// The resident code of a development build is over 10 MB larger than that of the published server.
-const UNOPTIMISED_CODE_ALLOWANCE_MEGABYTES: u64 = 4;
+const UNOPTIMISED_CODE_ALLOWANCE_MEGABYTES: u64 = 10;
 
 /// The bytes that the server under test may have, if the published one may have so many megabytes.
 fn budget(megabytes: u64) -> u64 {
