@@ -122,7 +122,7 @@ class Granter
     @is_closing = false
     @grants = Thread::Queue.new
     @connections = Array.new(connection_count) do |index|
-      Thread.new { serve(@script.accept, index) }
+      Thread.new { serve(index) }
     end
   end
 
@@ -148,7 +148,8 @@ class Granter
 
   private
 
-  def serve(peer, index)
+  def serve(index)
+    peer = @script.accept
     loop do
       request = peer.next
       token = (request.request_id * @connections.size) + index
@@ -159,7 +160,7 @@ class Granter
       raise if @is_closing # Until then, a spare connection may be idle for the whole test.
     end
   rescue EOFError, SystemCallError
-    nil # The client has closed the connection.
+    nil # The client has closed the connection. A spare one may still be in its handshake then.
   end
 
   def grant(token)
