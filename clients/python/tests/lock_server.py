@@ -58,6 +58,10 @@ class LockServer:
         self.address = "{}:{}".format(*server.sockets[0].getsockname())
         started.set()
         await asyncio.to_thread(stopped.wait)
+
+        # A newly accepted connection leaks if the server closes before asyncio has set it up.
+        asyncio.get_running_loop().remove_reader(server.sockets[0].fileno())
+        await asyncio.sleep(0)
         server.close()
 
     async def _serve(self, reader: asyncio.StreamReader, peer: asyncio.StreamWriter) -> None:
