@@ -2,7 +2,7 @@
 
 use crate::commands::output::{print_in_background, report_as};
 use crate::commands::{
-    certificates, check, cluster, dev, drain, history, locks, release, status, step_down,
+    certificates, check, cluster, dev, drain, history, init, locks, release, status, step_down,
 };
 use crate::config::{self, LogFormat, Reading, Settings};
 use crate::lifecycle::role::End;
@@ -23,7 +23,7 @@ use crate::os::signals::{self, Signals};
 use crate::os::start_delay::report_delay;
 use crate::os::system::save_memory;
 use crate::raise_file_limit;
-use crate::storage::directory::StateError;
+use crate::storage::directory::{Origin, StateError};
 use clap::{CommandFactory, Parser, Subcommand};
 use std::backtrace::{Backtrace, BacktraceStatus};
 use std::process::ExitCode;
@@ -92,6 +92,16 @@ enum Command {
     /// The list only shows to whom the server granted the key. A holder may have continued working
     /// after its lock ended.
     History(history::Arguments),
+    /// Prepare a single server's state directory, once, before its first start.
+    ///
+    /// A single server refuses to start in a directory that has no record of an earlier run,
+    /// because a disk that isn't mounted looks the same. This command writes the first record. Run
+    /// it without --wait only if no client can still hold a lock, or a key can get two holders.
+    ///
+    /// Always type this command yourself. Never put it into a Compose file, a systemd unit, an
+    /// entrypoint or an init container, where it would run again after the disk was lost. If you
+    /// run it as root, its files will belong to the directory's owner.
+    Init(init::Arguments),
     /// Show who holds which keys on a running server, and who is waiting.
     Locks(locks::Arguments),
     /// Force the release of a key. Stop the holder first, because it will not be told that it has
@@ -136,6 +146,7 @@ pub fn main() -> ExitCode {
             Some(Command::Drain(command)) => drain::run(&command, &settings),
             Some(Command::StepDown) => step_down::run(&settings),
             Some(Command::History(command)) => history::run(&command),
+            Some(Command::Init(command)) => init::run(&command, &settings),
             Some(Command::Locks(command)) => locks::run(&command, &settings),
             Some(Command::Release(command)) => release::run(&command, &settings),
             Some(Command::Status(command)) => status::run(&command, &settings),
@@ -252,7 +263,8 @@ async fn serve(settings: &Settings) -> Result<ExitCode, Box<dyn std::error::Erro
     let mut stop = signals.listen_for_stops().map_err(fault)?;
     let early_stop = signals.listen_for_stops().map_err(fault)?;
 
-    let bound = report_delay(early_stop, || Server::bind(settings));
+    let directory = if settings.state_dir.is_some() { Origin::Setting } else { Origin::Default };
+    let bound = report_delay(early_stop, directory.name(), || Server::bind(settings));
     let server = bound.map_err(|error| match error {
         StartError::Listen(error) => {
             StartError::Listen(error.with_occupant(settings.cluster_id.is_some()))

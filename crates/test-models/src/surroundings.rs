@@ -1,7 +1,7 @@
 //! Gives a test program the same surroundings however it was started.
 //!
 //! Servers and clients read `TICKETING_*` variables, keep inherited signals ignored, and treat
-//! SIGHUP differently on a terminal. A test that is about one of these sets it up by itself.
+//! SIGHUP differently on a terminal. Servers also keep files in the temporary directory. A test that is about one of these sets it up by itself.
 
 use std::env;
 
@@ -35,25 +35,60 @@ pub unsafe extern "C" fn reset() {
         }
     }
     #[cfg(target_os = "linux")]
-    linux::reset();
+    // SAFETY: the caller has no other thread.
+    unsafe {
+        linux::reset();
+    }
 }
 
 #[cfg(target_os = "linux")]
 mod linux {
     use libc::{SIGHUP, SIGINT, SIGQUIT, SIGTERM, SIGTSTP, SIGTTIN, SIGTTOU, SIGUSR1, SIGUSR2};
-    use std::fs::File;
+    use std::fs::{self, File};
     use std::os::fd::AsRawFd;
+    use std::path::PathBuf;
+    use std::sync::OnceLock;
+    use std::{env, process};
 
     /// The signals that tests send, or let a terminal send.
     const SIGNALS: [libc::c_int; 9] =
         [SIGHUP, SIGINT, SIGQUIT, SIGTERM, SIGTSTP, SIGTTIN, SIGTTOU, SIGUSR1, SIGUSR2];
 
-    pub(super) fn reset() {
+    /// The process that has created a temporary directory of its own, and that directory.
+    static TEMPORARY: OnceLock<(u32, PathBuf)> = OnceLock::new();
+
+    /// # Safety
+    /// The process must have no other thread.
+    pub(super) unsafe fn reset() {
         // A stricter mask would hide that the product creates a secret file for all to read.
         // SAFETY: a plain number.
         unsafe { libc::umask(0o022) };
         SIGNALS.into_iter().for_each(catch_if_ignored);
         leave_terminal();
+        // SAFETY: the caller has no other thread.
+        unsafe { use_own_temporary_directory() };
+    }
+
+    /// Keeps the tests' servers away from the user's default state directories and from those of
+    /// earlier runs. The name is short, because the path of a Unix socket is limited.
+    unsafe fn use_own_temporary_directory() {
+        extern "C" fn remove() {
+            // A forked child inherits this handler.
+            if let Some((_, path)) = TEMPORARY.get().filter(|(id, _)| *id == process::id()) {
+                let _ = fs::remove_dir_all(path);
+            }
+        }
+
+        let mut paths = (process::id()..).map(|number| env::temp_dir().join(format!("t{number}")));
+        let Some(path) = paths.find(|path| !path.exists()) else { return };
+        if fs::create_dir(&path).is_ok() {
+            // SAFETY: no other thread reads the environment, and the handler only removes files.
+            unsafe {
+                env::set_var("TMPDIR", &path);
+                libc::atexit(remove);
+            }
+            TEMPORARY.get_or_init(|| (process::id(), path));
+        }
     }
 
     /// This process still survives the signal, but the programs that it starts inherit no handler.

@@ -69,7 +69,7 @@ impl Cluster {
         mut command: Command,
         more: Settings<'_>,
     ) -> Result<Process, String> {
-        command.env_clear().envs(self.settings(slot));
+        command.env_clear().env("TMPDIR", self.home.path()).envs(self.settings(slot));
         for (name, value) in more {
             // The server refuses a setting together with a file for it.
             if let Some(name) = name.strip_suffix("_FILE") {

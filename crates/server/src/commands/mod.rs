@@ -8,6 +8,7 @@ mod cluster_status;
 pub(crate) mod dev;
 pub(crate) mod drain;
 pub(crate) mod history;
+pub(crate) mod init;
 pub(crate) mod locks;
 mod new_cluster;
 mod new_directory;

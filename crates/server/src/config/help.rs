@@ -15,6 +15,7 @@ pub(super) fn adapt(program: Command, arguments: &[OsString]) -> Command {
         }
         ["drain" | "step-down", ..] => &["env-file", "listen", "admin-socket"],
         ["check", ..] => &["env-file"],
+        ["init", ..] => &["env-file", "state-dir"],
         ["cluster", "begin-again", ..] => {
             &["env-file", "cluster-id", "cluster-slots", "slot", "state-dir"]
         }

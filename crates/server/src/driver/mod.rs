@@ -22,6 +22,8 @@ use crate::limits::{
     PROCESS_PAUSE_TIME_MIN, READ_SIZE_BYTES, SOCKET_DELAY_TIME_MIN, TIMER_SLEEP_MAX,
 };
 use crate::os::memory;
+use crate::storage::directory::Origin;
+use crate::storage::grant_file::GrantFile;
 use engines::{Engines, either};
 use link_faults::LinkFaults;
 use most_keys::MostKeys;
@@ -51,9 +53,12 @@ use ticketing_wire_codec::Token;
 use turns::Turns;
 
 /// The message for the log and the status while [`Shared::is_disk_full`] is set.
-pub(crate) const NO_SPACE: &str = "no space in TICKETING_STATE_DIR for the locks that are held; \
-     free some space outside that directory, or the next start may have to wait for old leases to \
-     expire";
+pub(crate) fn describe_no_space(directory: Origin) -> String {
+    format!(
+        "no space in {directory} for the locks that are held; free some space outside that \
+         directory, or the next start may have to wait for old leases to expire"
+    )
+}
 
 /// The engine, shared by all tasks.
 pub(crate) struct Shared {
@@ -74,6 +79,10 @@ pub(crate) struct Shared {
     /// Whether a non-durable single server's last attempt to reserve disk space for its locks
     /// failed.
     pub(crate) is_disk_full: AtomicBool,
+    /// Who has chosen the state directory, which decides what messages call it.
+    pub(crate) directory: Origin,
+    /// The file that a node without a state directory creates before it delivers its first grant.
+    grant_file: Option<GrantFile>,
     /// Notified when there are frames for a peer, by slot.
     pub(crate) peers: [tokio::sync::Notify; SLOT_COUNT_MAX],
     /// Notified when a leader has something to propose.
@@ -148,6 +157,8 @@ impl Shared {
             disk: tokio::sync::Notify::new(),
             disk_thread: OnceLock::new(),
             is_disk_full: AtomicBool::new(false),
+            directory: Origin::Setting,
+            grant_file: None,
             peers: Default::default(),
             proposals: tokio::sync::Notify::new(),
             snapshots_ready: tokio::sync::Notify::new(),
@@ -339,7 +350,7 @@ impl Shared {
         state.collect(wakers);
         let wants_disk = turn == Turn::Stall || state.engine.wants_disk();
         self.notify_peers(&mut state);
-        drop(state);
+        self.unlock(state);
 
         if wants_disk {
             self.disk.notify_one();
@@ -497,10 +508,23 @@ impl Shared {
         let result = change(&mut state, now);
         state.collect(&mut wakers);
         self.notify_peers(&mut state);
-        drop(state);
+        self.unlock(state);
         wakers.drain(..).for_each(Waker::wake);
         WAKERS.set(wakers);
         result
+    }
+
+    /// Releases the mutex, and then creates the [`GrantFile`] if this node sees its first lock. A
+    /// turn ends here, so the file exists before any grant is written to a socket.
+    #[inline]
+    fn unlock(&self, state: MutexGuard<'_, State>) {
+        let has_locks = || either!(&state.engine, |engine| engine.table().grant_count() > 0);
+        let due = self.grant_file.as_ref().filter(|file| file.is_pending() && has_locks());
+        drop(state);
+
+        if let Some(file) = due {
+            file.write();
+        }
     }
 
     fn lock(&self) -> MutexGuard<'_, State> {

@@ -3,6 +3,7 @@
 use super::Shared;
 use super::engines::Engines;
 use crate::clock::Clock;
+use crate::storage::grant_file::GrantFile;
 use std::ops::Deref;
 use std::sync::Arc;
 use ticketing_engine::cluster::node::Node;
@@ -14,8 +15,9 @@ use ticketing_lock_core::Instant;
 pub(crate) struct SharedNode(Arc<Shared>);
 
 impl SharedNode {
-    pub(crate) fn new(engine: Engine<Node>, clock: Clock) -> Self {
-        Self(Arc::new(Shared::new(Engines::Cluster(Box::new(engine)), clock)))
+    pub(crate) fn new(engine: Engine<Node>, clock: Clock, grant_file: Option<GrantFile>) -> Self {
+        let shared = Shared::new(Engines::Cluster(Box::new(engine)), clock);
+        Self(Arc::new(Shared { grant_file, ..shared }))
     }
 
     /// Calls `change` with the engine under its mutex, then wakes the tasks that have work.

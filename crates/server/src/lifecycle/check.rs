@@ -3,6 +3,8 @@
 //! It finds every reason for which `Server::bind` would fail, except too little memory for the
 //! previous run's locks, and problems that only show up when the log is read.
 
+use super::node::unusable_grant_file;
+use super::state_choice::{StateChoice, describe_unusable, describe_wait};
 use crate::admin::server as admin;
 use crate::clock::unix_milliseconds;
 use crate::config::{ClusterConfig, ClusterError, ConfigError, OnMissingState, Settings};
@@ -17,13 +19,14 @@ use crate::os::calendar::date_and_time;
 use crate::os::files::STATE_DIRECTORY_REFUSAL;
 use crate::os::open_files::ConnectionLimits;
 use crate::raise_file_limit;
-use crate::storage::directory::StateError;
-use crate::storage::directory::check_state_dir;
+use crate::storage::default_place;
+use crate::storage::directory::{Origin, StateError, check_state_dir};
 use crate::storage::durable::check_log_version;
 use crate::storage::foreign::{ForeignLocks, other_slot_warning};
+use crate::storage::grant_file::GrantFile;
 use crate::storage::lock::is_in_use;
 use crate::storage::node_files::Names;
-use crate::storage::single::{NO_RECORD_WAIT, StateDir, check_versions};
+use crate::storage::single::{StateDir, check_versions};
 use crate::storage::start::Start;
 use std::ffi::OsString;
 use std::fmt::Display;
@@ -54,12 +57,11 @@ pub(crate) fn check(
     let mut findings = Findings { warnings: settings.warnings(), ..Findings::default() };
     findings.faults.extend(config_faults.iter().map(ToString::to_string));
     findings.check(settings.check_openness());
-    findings.warnings.extend(settings.state_warning().map(str::to_owned));
+    let choice = findings.choose_state(settings);
     findings.check_cluster(settings, dropped);
     findings.check_credentials(settings);
 
-    let state_dir =
-        if STATE_DIRECTORY_REFUSAL.is_none() { settings.state_dir.as_deref() } else { None };
+    let state_dir = choice.directory.as_deref().filter(|_| STATE_DIRECTORY_REFUSAL.is_none());
     let is_usable = state_dir.is_some_and(|path| findings.check(check_state_dir(path)).is_some());
     let is_state_used = is_usable && state_dir.is_some_and(is_in_use);
     let is_running = findings.check_addresses(settings, is_state_used);
@@ -67,46 +69,24 @@ pub(crate) fn check(
         && is_state_used
         && !is_running
     {
-        findings.faults.push(StateError::InUse(path.to_owned()).to_string());
+        findings.faults.push(StateError::InUse(path.to_owned()).describe(choice.origin));
     }
 
-    if let Some(path) = state_dir
-        && is_usable
-        && settings.cluster_id.is_none()
-    {
-        findings.check(check_versions(path));
-        if settings.durable {
-            findings.check(check_log_version(path));
-        } else if StateDir::is_in_log(path) && is_state_used {
-            findings.warnings.push(DURABLE_OFF_WARNING.into());
-        } else if StateDir::is_in_log(path) {
-            findings.faults.push(StateError::InLog(path.to_owned()).to_string());
-        }
-
-        if let Some((foreign, _)) = ForeignLocks::of_single(path) {
-            findings.warnings.push(foreign.to_string());
-        }
-        if settings.on_missing_state == OnMissingState::Wait && !StateDir::is_new(path) {
-            findings.notes.push(StateDir::describe_unused_wait(path));
-        }
-    }
-
-    let lacks_record = state_dir.is_none_or(|path| is_usable && StateDir::is_new(path));
-    if lacks_record && settings.cluster_id.is_none() {
-        match (settings.on_missing_state, state_dir) {
-            (OnMissingState::Wait, _) => findings.notes.push(NO_RECORD_WAIT.into()),
-            (OnMissingState::Refuse, Some(path)) => {
-                findings.faults.push(StateError::NoRecord(path.to_owned()).to_string());
+    if settings.cluster_id.is_none() {
+        match state_dir {
+            Some(path) if is_usable => {
+                findings.check_record(settings, &choice, path, is_state_used)
             }
-            (_, Some(path)) => findings.notes.push(StateDir::describe_new(path)),
-            (_, None) => {}
+            None if choice.on_missing == OnMissingState::Wait => {
+                findings.notes.push(describe_wait(settings));
+            }
+            _ => {}
+        }
+        if !state_dir.is_some_and(StateDir::has_state) {
+            findings.check(Start::after(None, unix_milliseconds()));
         }
     }
 
-    let has_state = state_dir.is_some_and(StateDir::has_state);
-    if settings.cluster_id.is_none() && !has_state {
-        findings.check(Start::after(None, unix_milliseconds()));
-    }
     findings.check_file_limit(settings);
     findings
 }
@@ -114,6 +94,56 @@ pub(crate) fn check(
 impl Findings {
     fn check<T>(&mut self, result: Result<T, impl Display>) -> Option<T> {
         result.map_err(|error| self.faults.push(error.to_string())).ok()
+    }
+
+    /// The choice that a start would make, which gives up a default directory that it can't use.
+    fn choose_state(&mut self, settings: &Settings) -> StateChoice {
+        if settings.cluster_id.is_some() {
+            return StateChoice { directory: settings.state_dir.clone(), ..StateChoice::WAIT };
+        }
+
+        let choice = StateChoice::of(settings);
+        self.warnings.extend(choice.warning(settings).map(str::to_owned));
+        let Some(path) = choice.default_directory() else { return choice };
+        let error = match (default_place::check_usable(path), check_state_dir(path)) {
+            (Err(error), _) | (_, Err(StateError::Io(_, error))) => error,
+            _ => return choice,
+        };
+        self.warnings.push(describe_unusable(path, &error));
+        StateChoice::WAIT
+    }
+
+    /// Checks what a single server would find in its directory, which is at `path` and usable.
+    fn check_record(
+        &mut self,
+        settings: &Settings,
+        choice: &StateChoice,
+        path: &Path,
+        is_used: bool,
+    ) {
+        self.check(check_versions(path).map_err(|error| error.describe(choice.origin)));
+        if settings.durable {
+            self.check(check_log_version(path));
+        } else if StateDir::is_in_log(path) && is_used {
+            self.warnings.push(DURABLE_OFF_WARNING.into());
+        } else if StateDir::is_in_log(path) {
+            self.faults.push(StateError::InLog(path.to_owned()).describe(choice.origin));
+        }
+
+        match (choice.on_missing, StateDir::is_new(path)) {
+            (OnMissingState::Refuse, true) => {
+                return self.faults.push(StateError::no_record(path).to_string());
+            }
+            (OnMissingState::Wait, true) => self.notes.push(describe_wait(settings)),
+            (OnMissingState::Wait, false) => self.notes.push(StateDir::describe_unused_wait(path)),
+            (OnMissingState::Grant, true) if choice.origin == Origin::Setting => {
+                self.notes.push(StateDir::describe_new(path));
+            }
+            _ => {}
+        }
+        if let Some((foreign, _)) = ForeignLocks::of_single(path) {
+            self.warnings.push(foreign.to_string());
+        }
     }
 
     fn check_cluster(&mut self, settings: &Settings, dropped: &[OsString]) {
@@ -144,8 +174,14 @@ impl Findings {
 
     /// Adds a note if the bootstrap window has ended and this node has no record of being a member.
     /// It can then only join a running cluster, which is fine unless the other nodes are new too.
+    /// Within the window, warns if a bootstrap would have to wait.
     fn check_window(&mut self, settings: &Settings, config: &ClusterConfig) {
         let is_over = !config.id.may_bootstrap(unix_milliseconds() / 1_000);
+        if !is_over {
+            let file = GrantFile::of(&config.fingerprint());
+            self.warnings.extend(unusable_grant_file(settings, &file));
+        }
+
         let directory = settings.state_dir.as_deref();
         let was_member =
             directory.is_some_and(|path| Names::new(path, &config.fingerprint()).has_marker());

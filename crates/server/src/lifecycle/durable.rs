@@ -14,7 +14,7 @@ use crate::driver::node::SharedNode;
 use crate::limits::{DISK_REPORT_PAUSE, HAND_OVER_PAUSE, HAND_OVER_TIME_MAX, SAVE_TIME_MAX};
 use crate::log_targets;
 use crate::monitoring::change_log::ChangeLog;
-use crate::storage::directory::StateError;
+use crate::storage::directory::{Origin, StateError};
 use crate::storage::durable::{DurableFiles, explain, without_log};
 use crate::storage::single::{Displacement, Predecessor, RunEnd};
 use crate::storage::start::Start;
@@ -64,7 +64,7 @@ pub(crate) fn durable_server(
     engine.allow_long_holds(settings.long_holds);
     store.files_mut().use_log(engine.table().token_last()).map_err(StartError::State)?;
 
-    let shared = SharedNode::new(engine, clock);
+    let shared = SharedNode::new(engine, clock, None);
     let displacement = store.files_mut().state().displacement();
     let thread = NodeDisk::start(store, &shared).map_err(StartError::State)?;
     Ok((shared, DurableDisk { thread, displacement }))
@@ -135,7 +135,7 @@ impl Opening<'_> {
     ) -> Result<DurableFiles, StartError> {
         let start = Start::after(predecessor.as_ref(), unique_unix_millisecond());
         let start = start.map_err(StartError::Clock)?;
-        report(&start, predecessor.as_ref());
+        report(&start, predecessor.as_ref(), Origin::Setting);
         let persisted =
             Persisted { token_ceiling: start.token_floor, ..start.persisted(predecessor.as_ref()) };
         let (end, table, lease_time_left) = match predecessor {

@@ -8,4 +8,5 @@ pub(crate) mod role;
 pub(crate) mod server;
 mod single;
 pub(crate) mod start_error;
+mod state_choice;
 mod stop;

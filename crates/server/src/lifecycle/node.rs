@@ -1,14 +1,16 @@
-//! Restores a cluster node from its state directory.
+//! Restores a cluster node from what its earlier processes have left.
 
-use crate::config::ClusterConfig;
+use crate::config::{ClusterConfig, Settings};
 use crate::log_targets;
 use crate::os::memory;
 use crate::storage::directory::StateError;
 use crate::storage::foreign::{ForeignLocks, other_slot_warning, token_after_single};
+use crate::storage::grant_file::GrantFile;
 use crate::storage::node_files::{Names, NodeFiles};
 use std::path::Path;
 use ticketing_engine::cluster::disk::{self, Finding, OpenSettings, Sizes, Store};
 use ticketing_engine::cluster::node::{Node, NodeSettings};
+use ticketing_engine::limits::OLD_LEASES_WAIT_SECONDS;
 use ticketing_engine::peer::version::Version;
 use ticketing_lock_core::Instant;
 use tracing::{info, warn};
@@ -54,6 +56,36 @@ pub(super) fn restart(
         ),
     }
     Ok((Node::restart(settings, startup, now), store))
+}
+
+/// Keeps a second bootstrap within the window from granting keys that are still held. Returns the
+/// file that the node must create at its cluster's first grant, if it has no state directory.
+pub(super) fn guard_bootstrap(
+    node: &mut Node,
+    settings: &Settings,
+    config: &ClusterConfig,
+) -> Option<GrantFile> {
+    let file = GrantFile::of(&config.fingerprint());
+    if let Some(warning) = unusable_grant_file(settings, &file) {
+        warn!(target: log_targets::NODE_DISK, "{warning}");
+        node.assume_old_leases();
+        return None;
+    }
+
+    if file.exists() {
+        node.assume_old_leases();
+    }
+    settings.state_dir.is_none().then_some(file)
+}
+
+/// The warning for a node that has neither a state directory nor a place for its [`GrantFile`].
+pub(super) fn unusable_grant_file(settings: &Settings, file: &GrantFile) -> Option<String> {
+    let error = file.check_usable().err().filter(|_| settings.state_dir.is_none())?;
+    Some(format!(
+        "cannot create {}: {error}. This node therefore can't tell a first start from a restart, so \
+         a cluster that it helps to bootstrap will grant nothing for {OLD_LEASES_WAIT_SECONDS} s",
+        file.path().display()
+    ))
 }
 
 pub(super) fn open_settings(node: &NodeSettings, log_id: [u8; 32]) -> OpenSettings<'static> {

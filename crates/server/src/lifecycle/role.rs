@@ -4,7 +4,7 @@
 use super::durable::{self, DurableDisk, durable_server};
 use super::engine_settings::{engine_settings, random};
 use super::node;
-use super::single::single_server;
+use super::single::{SingleServer, single_server};
 use super::start_error::StartError;
 use super::stop::{StopLimits, end_sessions};
 use crate::clock::{Clock, unix_milliseconds};
@@ -45,8 +45,11 @@ use tracing::{error, info, warn};
 
 /// The kind of server, with the parts that only this kind has.
 pub(super) enum Role {
-    /// A single server that isn't durable. The `Disk` is `None` without a state directory.
-    Single(Option<Disk>),
+    /// A single server that isn't durable. See [`SingleServer`] for the fields.
+    Single {
+        disk: Option<Disk>,
+        forgets_locks: bool,
+    },
     Durable(SharedNode, DurableDisk),
     Node(Box<ClusterNode>),
 }
@@ -77,7 +80,7 @@ pub enum End {
 pub(super) struct Stopping {
     limits: StopLimits,
     disk: Option<AnyDisk>,
-    /// Whether this is a single server without a state directory.
+    /// Whether this is a single server whose next start will treat all keys as free.
     forgets_locks: bool,
 }
 
@@ -101,8 +104,8 @@ impl Role {
         let log_directory = if settings.durable { settings.state_dir.as_deref() } else { None };
         match (config, log_directory) {
             (None, None) => {
-                let (shared, disk) = single_server(settings, clock)?;
-                Ok((shared, Self::Single(disk)))
+                let SingleServer { shared, disk, forgets_locks } = single_server(settings, clock)?;
+                Ok((shared, Self::Single { disk, forgets_locks }))
             }
             (None, Some(path)) => {
                 let (shared, disk) = durable_server(settings, path, clock)?;
@@ -119,7 +122,7 @@ impl Role {
     /// must cover.
     pub(super) fn identity(&self) -> (Mode, [u8; 32]) {
         match self {
-            Self::Single(_) | Self::Durable(..) => (Mode::Single, SINGLE_FINGERPRINT),
+            Self::Single { .. } | Self::Durable(..) => (Mode::Single, SINGLE_FINGERPRINT),
             Self::Node(node) => {
                 let self_slot = Slot::new(node.config.slot).expect("checked against the slots");
                 (Mode::Cluster { self_slot }, node.config.fingerprint())
@@ -134,21 +137,21 @@ impl Role {
         workers: &mut JoinSet<()>,
         stop: impl Future<Output = ()>,
     ) -> (End, Stopping) {
-        let forgets_locks = matches!(self, Self::Single(None));
+        let forgets_locks = matches!(self, Self::Single { forgets_locks: true, .. });
         let (end, begun, patience, disk) = match self {
-            Self::Single(None) => {
+            Self::Single { disk: None, .. } => {
                 stop.await;
                 (End::Stopped, time::Instant::now(), STOP_PATIENCE, None)
             }
-            Self::Single(Some(disk)) => {
+            Self::Single { disk: Some(disk), .. } => {
                 workers.spawn(disk.clone().keep_space(Arc::clone(shared)));
-                let end = serve_alone(stop, disk.persist_wanted(shared)).await;
+                let end = serve_alone(shared, stop, disk.persist_wanted(shared)).await;
                 let disk = (end == End::Stopped).then_some(AnyDisk::Single(disk));
                 (end, time::Instant::now(), STOP_PATIENCE, disk)
             }
             Self::Durable(shared, disk) => {
                 workers.spawn(propose(shared.clone()));
-                let end = serve_alone(stop, disk.watch(&shared)).await;
+                let end = serve_alone(&shared, stop, disk.watch(&shared)).await;
                 let begun = time::Instant::now();
                 durable::answer_requests(&shared).await;
                 (end, begun, STOP_PATIENCE, (end == End::Stopped).then_some(AnyDisk::Durable(disk)))
@@ -230,14 +233,19 @@ impl fmt::Display for ClusterNode {
 
 /// Serves as a single server until `stop` completes, or until `displaced` signals that another
 /// server has taken over the state directory.
-async fn serve_alone(stop: impl Future<Output = ()>, displaced: impl Future<Output = ()>) -> End {
+async fn serve_alone(
+    shared: &Shared,
+    stop: impl Future<Output = ()>,
+    displaced: impl Future<Output = ()>,
+) -> End {
     tokio::select! {
         () = stop => End::Stopped,
         () = displaced => {
             error!(
                 target: log_targets::ROLE,
-                "TICKETING_STATE_DIR was replaced, and another server is running in the new one \
-                 without knowing about this server's locks; stopping"
+                "{} was replaced, and another server is running in the new one without knowing \
+                 about this server's locks; stopping",
+                shared.directory
             );
             End::Removed
         }
@@ -353,13 +361,14 @@ fn cluster_node(
     let seed = u64::from_be_bytes(random()?);
     let node_settings = NodeSettings { bootstrap, table, hash_seed, seed };
 
-    if settings.state_dir.is_none() && now < bootstrap.bootstrap_until {
+    let is_in_window = now < bootstrap.bootstrap_until;
+    if settings.state_dir.is_none() && is_in_window {
         info!(
             target: log_targets::ROLE,
             "running without a state directory, so locks are only kept in memory"
         );
     }
-    let (locks, store) = match &settings.state_dir {
+    let (mut locks, store) = match &settings.state_dir {
         None => (Node::new(node_settings, now), None),
         Some(path) => {
             let restarted = node::restart(path, &config, node_settings, random()?, now);
@@ -367,10 +376,16 @@ fn cluster_node(
         }
     };
 
+    let grant_file = if is_in_window && !settings.is_dev {
+        node::guard_bootstrap(&mut locks, settings, &config)
+    } else {
+        None
+    };
+
     let mut engine = Engine::over(locks, connection_count_max, in_flight_count_max);
     engine.allow_long_holds(settings.long_holds);
     engine.allow_auto_step_down(settings.auto_step_down);
-    let shared = SharedNode::new(engine, clock);
+    let shared = SharedNode::new(engine, clock, grant_file);
 
     let disk = store.map(|store| NodeDisk::start(store, &shared));
     let disk = disk.transpose().map_err(StartError::State)?;

@@ -279,7 +279,7 @@ impl fmt::Display for Server {
             write!(f, " http={}", http.address)?;
         }
         match &self.role {
-            Role::Single(_) => Ok(()),
+            Role::Single { .. } => Ok(()),
             Role::Durable(..) => f.write_str(" durable=on"),
             Role::Node(node) => node.fmt(f),
         }

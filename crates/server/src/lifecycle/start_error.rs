@@ -4,7 +4,7 @@ use crate::admin::server::AdminError;
 use crate::config::ConfigError;
 use crate::credentials::{CredentialError, TlsError};
 use crate::network::transport::listener::ListenError;
-use crate::storage::directory::StateError;
+use crate::storage::directory::{Origin, StateError};
 use crate::storage::start::ClockError;
 use std::io;
 
@@ -24,6 +24,9 @@ pub enum StartError {
     /// A token or a certificate cannot be used.
     #[error(transparent)]
     Credentials(CredentialError),
+    /// Another server is using the default state directory, or its content cannot be loaded.
+    #[error("{}", .0.describe(Origin::Default))]
+    DefaultState(StateError),
     /// An address cannot be used.
     #[error(transparent)]
     Listen(ListenError),

@@ -8,13 +8,14 @@ use crate::credentials::comparison::Differences;
 use crate::credentials::{CredentialFacts, CredentialStatus, Usage};
 use crate::driver::outcomes::Outcome;
 use crate::driver::overloads::Overload;
-use crate::driver::{NO_SPACE, Shared};
+use crate::driver::{Shared, describe_no_space};
 use crate::os::{log, memory};
+use crate::storage::directory::Origin;
 use std::fmt;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 use ticketing_auth::visible;
-use ticketing_engine::cluster::health::status::{DISK_FAULT, NodeStatus};
+use ticketing_engine::cluster::health::status::NodeStatus;
 use ticketing_engine::requests::Counters;
 use ticketing_engine::requests::statistics::histogram::Histogram;
 
@@ -51,6 +52,8 @@ pub(crate) struct Status {
     /// The longest lease, in seconds, that is still granted while the state directory can't be
     /// written. `None` if writing works, and always on a durable server or a cluster node.
     lease_limit: Option<u8>,
+    /// What messages call the state directory.
+    directory: Origin,
     /// The error that is preventing a durable single server from writing its log, if any.
     disk_fault: Option<String>,
     /// Whether a durable single server has not synced its log since its start.
@@ -92,7 +95,7 @@ impl Status {
             faults.push(format!("cannot write TICKETING_STATE_DIR: {reason}"));
         }
         if shared.is_disk_full.load(Ordering::Relaxed) {
-            faults.push(NO_SPACE.to_owned());
+            faults.push(describe_no_space(shared.directory));
         }
         for slot in node.iter().flat_map(|node| &node.failing_disks) {
             faults.push(format!("slot {slot} cannot write its TICKETING_STATE_DIR"));
@@ -125,6 +128,7 @@ impl Status {
             grant_count,
             time_to_active: shared.time_to_active(),
             lease_limit: shared.lease_limit(),
+            directory: shared.directory,
             disk_fault,
             is_unsynced,
             faults,
@@ -146,7 +150,7 @@ impl Status {
     pub(crate) fn waiting_for(&self) -> Option<String> {
         match &self.node {
             _ if self.lease_limit == Some(0) || self.disk_fault.is_some() => {
-                Some(DISK_FAULT.to_owned())
+                Some(format!("the disk: cannot write {}", self.directory))
             }
             Some(node) => self.missing_peers.clone().or_else(|| node.waiting_for()),
             None if self.time_to_active.is_zero() => {
@@ -189,7 +193,7 @@ impl Status {
 
     fn lease_limit_line(&self) -> Option<String> {
         let seconds = self.lease_limit.filter(|seconds| *seconds > 0)?;
-        Some(format!("lease_limit {seconds} s: cannot write TICKETING_STATE_DIR"))
+        Some(format!("lease_limit {seconds} s: cannot write {}", self.directory))
     }
 }
 

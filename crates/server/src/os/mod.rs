@@ -19,6 +19,7 @@ pub(crate) mod parent;
 pub(crate) mod private_files;
 #[cfg(unix)]
 pub(crate) mod service_manager;
+pub(crate) mod shell;
 #[cfg(unix)]
 pub(crate) mod signals;
 pub(crate) mod start_delay;

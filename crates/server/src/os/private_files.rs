@@ -18,6 +18,17 @@ pub(crate) fn create_directory(path: &Path) -> io::Result<()> {
     builder.create(path)
 }
 
+/// Creates a private directory, unless the path exists.
+///
+/// # Errors
+/// Fails if the directory can't be created.
+pub(crate) fn ensure_directory(path: &Path) -> io::Result<()> {
+    match create_directory(path) {
+        Err(error) if error.kind() == io::ErrorKind::AlreadyExists => Ok(()),
+        created => created,
+    }
+}
+
 /// Creates a private file containing `text`.
 ///
 /// # Errors

@@ -12,12 +12,17 @@ use tracing::warn;
 /// How often to check whether a slow startup step has finished.
 const PAUSE: Duration = Duration::from_millis(100);
 
-/// Runs a startup step, and logs a warning if it is slow.
+/// Runs a startup step, and logs a warning if it is slow. `directory` is what the warning calls the
+/// state directory.
 ///
 /// The step may take over the saved locks, which invalidates them in the state directory. So if a
 /// signal in `stop` arrives, the step is allowed to finish, and the server then saves the locks
 /// again. The process only exits here if the step still hangs after the signal.
-pub(crate) fn report_delay<T>(mut stop: Vec<Signal>, step: impl FnOnce() -> T) -> T {
+pub(crate) fn report_delay<T>(
+    mut stop: Vec<Signal>,
+    directory: &'static str,
+    step: impl FnOnce() -> T,
+) -> T {
     let (done, end) = channel::<()>();
     let watch = move || {
         if !lasts(&end, DISK_TIME_MAX) {
@@ -25,7 +30,7 @@ pub(crate) fn report_delay<T>(mut stop: Vec<Signal>, step: impl FnOnce() -> T) -
         }
         warn!(
             target: log_targets::START_DELAY,
-            "still starting: waiting for the disk of TICKETING_STATE_DIR, or the disk with the \
+            "still starting: waiting for the disk of {directory}, or the disk with the \
              token and certificate files; if this continues, check that the disk is responding"
         );
         if is_stopped_before(&end, &mut stop) {

@@ -72,13 +72,7 @@ impl ForeignLocks {
     /// node records [`token_after_single`]. The server must continue above the returned token, so
     /// that it waits only once.
     pub(crate) fn of_single(path: &Path) -> Option<(Self, u64)> {
-        let own = single::recorded_token(path);
-        let token_of = |names: &Names| {
-            let files = NodeFiles::unlocked(names.clone()).ok();
-            files.and_then(|mut files| newest_token(&mut files).ok()).unwrap_or(0)
-        };
-        let all = clusters(path).into_iter().map(|names| (token_of(&names), names));
-        let later: Vec<_> = all.filter(|(token, _)| Some(*token) > own).collect();
+        let later = later_clusters(path);
         let longest = Self::longest(later.iter().map(|(_, names)| Self::in_log(names)));
         longest.zip(later.iter().map(|(token, _)| *token).max())
     }
@@ -110,6 +104,23 @@ impl ForeignLocks {
         };
         Some(Self { file: path.join(single::FILE_NAME), time_left })
     }
+}
+
+/// The newest token of the clusters that have used the directory since its last single server.
+/// `None` if there are no such clusters.
+pub(crate) fn later_cluster_token(path: &Path) -> Option<u64> {
+    later_clusters(path).into_iter().map(|(token, _)| token).max()
+}
+
+/// The clusters that have used the directory since its last single server, with their newest tokens.
+fn later_clusters(path: &Path) -> Vec<(u64, Names)> {
+    let own = single::recorded_token(path);
+    let token_of = |names: &Names| {
+        let files = NodeFiles::unlocked(names.clone()).ok();
+        files.and_then(|mut files| newest_token(&mut files).ok()).unwrap_or(0)
+    };
+    let all = clusters(path).into_iter().map(|names| (token_of(&names), names));
+    all.filter(|(token, _)| Some(*token) > own).collect()
 }
 
 /// The token that a node records to show that it used the directory after the last single server.

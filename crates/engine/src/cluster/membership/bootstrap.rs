@@ -17,7 +17,8 @@
 //! The same protocol bootstraps a later epoch, if a majority of the directories have a permit. The
 //! permits show which tokens may have been granted, and the new epoch grants nothing until every
 //! lease of the previous epoch has expired. The first epoch waits in the same way for leases that
-//! another server or cluster has left in a directory.
+//! another server or cluster has left in a directory, or that nodes without directories may have
+//! granted before they all restarted.
 
 mod reasons;
 
@@ -149,6 +150,12 @@ impl Bootstrap {
     /// Makes this process the member that it has restored from its state directory.
     pub(crate) fn resume(&mut self, group: GroupId, node: NodeId) {
         self.become_member(group, node, None);
+    }
+
+    /// Makes any first epoch that this process helps to bootstrap wait for the longest lease. The
+    /// old cluster may go on granting after this process has started, so the wait never shrinks.
+    pub(crate) const fn assume_old_leases(&mut self) {
+        self.history.foreign_leases_until = Instant::from_nanos(u64::MAX);
     }
 
     /// The group and this process's node id, once it is a member.
@@ -545,7 +552,7 @@ impl Bootstrap {
     }
 
     fn foreign_lease_seconds(&self, now: Instant) -> u8 {
-        lease_seconds_for(now.until(self.history.foreign_leases_until))
+        lease_seconds_for(now.until(self.history.foreign_leases_until)).min(LEASE_SECONDS_MAX)
     }
 
     /// The status of another slot, if its process is linked and not a member.

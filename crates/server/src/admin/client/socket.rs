@@ -4,6 +4,7 @@ use crate::admin::place::{self, SERVICE_SOCKET};
 use crate::config::Settings;
 use crate::network::transport::occupant::Occupant;
 use crate::os::admin_socket::{self, BlockingStream};
+use crate::storage::default_place;
 use std::io::{self, ErrorKind, Write};
 use std::net::{Shutdown, SocketAddr};
 use std::path::{Path, PathBuf};
@@ -74,7 +75,7 @@ impl AdminSocket {
     pub(crate) fn ask(&self, request: &str) -> io::Result<BlockingStream> {
         let path = self.path();
         if matches!(self, Self::Default { own, .. } if *own == path) {
-            place::check(&path)?;
+            default_place::check(&path)?;
         }
         let mut stream = admin_socket::connect(&path)?;
         stream.set_read_timeout(Some(ANSWER_TIME_MAX))?;

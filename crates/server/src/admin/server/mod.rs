@@ -14,6 +14,7 @@ use crate::limits::{ACCEPT_PAUSE, ADMIN_CONNECTION_COUNT_MAX, ADMIN_SOCKET_CHECK
 use crate::log_targets;
 use crate::os::admin_socket::{self, Listener};
 use crate::os::system::check_writable;
+use crate::storage::default_place;
 use operator::{Operator, Origin};
 use std::fs;
 use std::io::{self, ErrorKind};
@@ -56,14 +57,14 @@ impl Admin {
         let fail = |error, remedy| AdminError { path: path.to_owned(), error, remedy };
         remove_stale_socket(path).map_err(|(error, remedy)| fail(error, remedy))?;
         let listener = listen(path).map_err(|error| fail(error, DIRECTORY_REMEDY))?;
-        Ok(Self { listener, path: path.to_owned(), is_private: place::check(path).is_ok() })
+        Ok(Self { listener, path: path.to_owned(), is_private: default_place::check(path).is_ok() })
     }
 
     /// Recreates the socket after its file was removed, along with its directory if that was
     /// private.
     fn restore(&mut self) -> io::Result<()> {
         if self.is_private {
-            place::prepare(&self.path)?;
+            default_place::prepare(&self.path)?;
         }
         self.listener = listen(&self.path)?;
         Ok(())
@@ -74,7 +75,7 @@ impl Admin {
     pub(crate) fn bind_default(settings: &Settings) -> Option<Self> {
         let path = place::default_path(settings)?;
         let fail = |error| AdminError { path: path.clone(), error, remedy: DEFAULT_REMEDY };
-        let admin = place::prepare(&path).map_err(fail).and_then(|()| Self::bind(&path));
+        let admin = default_place::prepare(&path).map_err(fail).and_then(|()| Self::bind(&path));
         admin.inspect_err(|error| info!(target: log_targets::ADMIN, %error, "no admin socket")).ok()
     }
 

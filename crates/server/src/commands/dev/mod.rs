@@ -14,6 +14,7 @@ use crate::lifecycle::server::Server;
 use crate::log_targets;
 use crate::os::child::{Inherited, Launcher};
 use crate::os::parent::Parent;
+use crate::os::shell::shell_word;
 use crate::os::signals::{self, Signals};
 use clap::builder::{PossibleValuesParser, TypedValueParser};
 use directory::Directory;
@@ -23,7 +24,6 @@ use std::error::Error;
 use std::ffi::OsString;
 use std::future::pending;
 use std::io::{self, IsTerminal};
-use std::path::Path;
 use std::process::ExitCode;
 use std::time::Duration;
 use std::{env, thread};
@@ -214,14 +214,6 @@ fn describe(server: &Server, settings: &Settings) -> String {
         text += &format!("# Status{whose}: ticketing-server status --admin-socket {socket}\n");
     }
     text
-}
-
-/// Quotes a path for a shell, if necessary. `None` if the path isn't UTF-8 or contains control
-/// characters.
-fn shell_word(path: &Path) -> Option<String> {
-    let text = path.to_str().filter(|text| !text.contains(char::is_control))?;
-    let is_plain = text.chars().all(|c| c.is_alphanumeric() || "/-._".contains(c));
-    Some(if is_plain { text.to_owned() } else { format!("'{}'", text.replace('\'', r"'\''")) })
 }
 
 /// Returns a channel that closes at the end of standard input.

@@ -6,7 +6,7 @@ use crate::commands::authority::CertificateAuthority;
 use crate::commands::certificates::hosts_of_server;
 use crate::commands::random::{random, token};
 use crate::commands::url::Url;
-use crate::config::Settings;
+use crate::config::{OnMissingState, Settings};
 use crate::lifecycle::check::check_admin_socket;
 use crate::log_targets;
 use crate::network::transport::reserved::ReservedPorts;
@@ -56,6 +56,8 @@ impl Plan {
                 listen: vec![plan.ports.reserve()?],
                 http_listen: Some((Ipv4Addr::LOCALHOST, 0).into()),
                 admin_socket: usable.is_ok().then_some(socket),
+                on_missing_state: Some(OnMissingState::Grant),
+                is_dev: true,
                 ..common.clone()
             });
         }

@@ -6,7 +6,7 @@
 //!
 //! The thread also reserves disk space for the locks that a graceful stop will save.
 
-use crate::driver::{NO_SPACE, Shared};
+use crate::driver::{Shared, describe_no_space};
 use crate::limits::{
     DISK_RETRY_PAUSE, DISK_SPACE_PAUSE, DISK_SPACE_STEP_SIZE_BYTES, DISK_TIME_MAX,
 };
@@ -60,7 +60,7 @@ impl Disk {
                     if let StateError::InUse(_) = error {
                         return;
                     }
-                    fail(shared, &mut is_failing, &error.to_string());
+                    fail(shared, &mut is_failing, &error.describe(shared.directory));
                     time::sleep(DISK_RETRY_PAUSE).await;
                     continue;
                 }
@@ -71,7 +71,8 @@ impl Disk {
                 if std::mem::take(&mut is_failing) {
                     info!(
                         target: log_targets::SINGLE_DISK,
-                        "TICKETING_STATE_DIR is writable again"
+                        "{} is writable again",
+                        shared.directory
                     );
                 }
             }
@@ -111,14 +112,16 @@ impl Disk {
                     if was_full {
                         info!(
                             target: log_targets::SINGLE_DISK,
-                            "TICKETING_STATE_DIR has space for the locks again"
+                            "{} has space for the locks again",
+                            shared.directory
                         );
                     }
                 }
                 Err(error) if !was_full => error!(
                     target: log_targets::SINGLE_DISK,
-                    %error,
-                    "{NO_SPACE}"
+                    error = %error.describe(shared.directory),
+                    "{}",
+                    describe_no_space(shared.directory)
                 ),
                 Err(_) => {}
             }
@@ -129,7 +132,9 @@ impl Disk {
     /// `until`.
     pub(crate) async fn record_stop(&self, stopped: FinalState, until: Instant) {
         let locks = stopped.table.grant_count();
-        let written = self.run(move |state| state.write_stopped(&stopped));
+        let written = self.run(move |state| {
+            state.write_stopped(&stopped).map_err(|error| error.describe(state.origin()))
+        });
         let reason = match time::timeout_at(until, written).await {
             Ok(Ok(())) => {
                 return info!(
@@ -138,7 +143,7 @@ impl Disk {
                     "locks saved for the next start"
                 );
             }
-            Ok(Err(error)) => error.to_string(),
+            Ok(Err(reason)) => reason,
             Err(_) => NO_ANSWER.to_owned(),
         };
         warn!(
@@ -183,8 +188,9 @@ pub(crate) fn fail(shared: &Shared, is_failing: &mut bool, reason: &str) {
         error!(
             target: log_targets::SINGLE_DISK,
             reason,
-            "cannot write TICKETING_STATE_DIR; requests that need a disk write, such as \
-             for a longer lease, will be refused"
+            "cannot write {}; requests that need a disk write, such as for a longer lease, will be \
+             refused",
+            shared.directory
         );
     }
 }

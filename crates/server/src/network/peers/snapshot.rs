@@ -173,7 +173,7 @@ mod tests {
             seed: 1,
         };
         let engine = Engine::over(Node::new(settings, now), 10, 10);
-        let shared = SharedNode::new(engine, clock);
+        let shared = SharedNode::new(engine, clock, None);
         let slots = ["a:1", "b:1", "c:1"].map(str::to_owned);
         let config = ClusterConfig {
             id: ClusterId::new([7; 16], 1_700_000_000, 60),

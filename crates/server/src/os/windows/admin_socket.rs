@@ -34,8 +34,9 @@ pub(crate) fn is_socket(_: &Metadata) -> bool {
     false
 }
 
+/// Always `true`, because each user has a temporary directory of their own on Windows.
 pub(crate) fn is_private(_: &Metadata) -> bool {
-    false
+    true
 }
 
 pub(crate) fn user_id() -> Option<u32> {

@@ -11,7 +11,7 @@ const PERSISTED: Persisted = Persisted { lease_seconds_max: 60, token_ceiling: 1
 const NOW: Instant = Instant::from_nanos(1);
 
 fn reopen(path: &Path) -> (StateDir, Option<Predecessor>) {
-    StateDir::open(path, [7; 16], NOW).expect("a directory of our own")
+    StateDir::open(path, Origin::Setting, [7; 16], NOW).expect("a directory of our own")
 }
 
 /// The end of a run that holds this number of locks.
@@ -60,7 +60,7 @@ fn a_crash_costs_the_longest_lease_and_a_stop_leaves_the_locks() {
 fn two_servers_cannot_share_a_directory() {
     let root = tempfile::tempdir().expect("a directory");
     let _first = reopen(root.path());
-    let error = StateDir::open(root.path(), [7; 16], NOW).expect_err("in use");
+    let error = StateDir::open(root.path(), Origin::Setting, [7; 16], NOW).expect_err("in use");
     assert!(matches!(error, StateError::InUse(_)), "{error}");
     assert!(error.to_string().contains("TICKETING_STATE_DIR"));
 }
@@ -90,7 +90,7 @@ fn a_running_server_restores_files_that_were_removed() {
         state.begin(PERSISTED).expect("written");
         lose(&path);
         state.write_running(PERSISTED).expect("written");
-        let error = StateDir::open(&path, [7; 16], NOW).expect_err("in use");
+        let error = StateDir::open(&path, Origin::Setting, [7; 16], NOW).expect_err("in use");
         assert!(matches!(error, StateError::InUse(_)), "loss {number}: {error}");
         drop(state);
         let (state, crashed) = reopen(&path);

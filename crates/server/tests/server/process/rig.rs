@@ -51,6 +51,19 @@ pub(crate) fn command(arguments: &[&str], environment: &[(&str, impl AsRef<OsStr
     command
 }
 
+/// Lets a server start in a state directory that `init` hasn't prepared, unless the test has chosen
+/// what it does there.
+pub(crate) fn accept_new_directory(command: &mut Command) {
+    let has = |flag: &str, variable: &str| {
+        command.get_args().any(|word| word.to_string_lossy().starts_with(flag))
+            || command.get_envs().any(|(name, value)| name == variable && value.is_some())
+    };
+    let setting = "TICKETING_ON_MISSING_STATE";
+    if has("--state-dir", "TICKETING_STATE_DIR") && !has("--on-missing-state", setting) {
+        command.env(setting, "grant");
+    }
+}
+
 /// Starts the program in a session of its own. A terminal on its standard input then controls it.
 pub(crate) fn in_own_session(command: &mut Command, has_terminal: bool) {
     let begin = move || {
@@ -154,11 +167,17 @@ impl Server {
         (Self::spawn(command, log.into()), window)
     }
 
-    fn spawn(mut command: Command, log: Stdio) -> Self {
+    /// Starts a server with exactly the settings of `command`.
+    pub(crate) fn start_exactly(mut command: Command, log: Stdio) -> Self {
         let process = Process::start(command.stderr(log)).expect("the server starts");
         let addresses = process.addresses();
         assert!(!addresses.is_empty(), "a start line: {:?}", process.line);
         Self { process, addresses }
+    }
+
+    fn spawn(mut command: Command, log: Stdio) -> Self {
+        accept_new_directory(&mut command);
+        Self::start_exactly(command, log)
     }
 
     /// Starts a service with these outputs. Its address is chosen in advance, since the start line
