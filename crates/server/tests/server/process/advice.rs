@@ -24,7 +24,8 @@ fn no_advice_about_a_state_directory_leads_to_an_empty_start() {
     let [state, file] = ["state", "file"].map(|name| home.path().join(name).display().to_string());
     let start = |path| fail(&[("TICKETING_LISTEN", "127.0.0.1:0"), ("TICKETING_STATE_DIR", path)]);
 
-    let new = run(&["--listen", "127.0.0.1:0", "--state-dir", &state, "check"], &[]);
+    let grants = [("TICKETING_ON_MISSING_STATE", "grant".into())];
+    let new = run(&["--listen", "127.0.0.1:0", "--state-dir", &state, "check"], &grants);
     assert_steps(&new.output, &["no record", "stop the server", "mount", "282 s"]);
 
     fs::write(&file, "").expect("written");

@@ -83,7 +83,7 @@ fn status_reports_readiness_after_a_crash() {
 fn a_start_without_a_record_of_an_earlier_run_says_so() {
     let home = tempfile::tempdir().expect("a directory");
     let path = |name: &str| home.path().join(name).to_str().expect("text").to_owned();
-    let arguments = ["--state-dir", &path("disk/ticketing")];
+    let arguments = ["--state-dir", &path("disk/ticketing"), "--on-missing-state=grant"];
     let warning = format!("TICKETING_STATE_DIR: {}: no record of an earlier run", arguments[1]);
     let check = || run(&[&arguments[..], &["--listen", "127.0.0.1:0", "check"]].concat(), &[]);
     for is_first in [true, false] {

@@ -100,6 +100,7 @@ fn a_file_that_other_programs_share_is_read() {
     let state = home.path().join("state");
     let text = text.replace("=state", &format!("='{}'", state.display()));
     fs::write(&path, text + "export A=1 TICKETING_DURABLE=true\n").expect("written");
+    assert!(run(&["init", "--env-file", path.to_str().expect("text")], &[]).status.success());
     let server = Server::start(&["--env-file", path.to_str().expect("text")]);
     assert!(server.line().contains(" durable=on"), "{}", server.line());
 }
@@ -112,7 +113,7 @@ fn reports(text: &str) -> [String; 3] {
     let pem = "-----BEGIN PRIVATE KEY-----\ns3cr3t0123456789+/ABC\n-----END PRIVATE KEY-----\n";
     fs::write(path("key.pem"), pem).expect("written");
     fs::write(&file, text.replace("HOME/", &path(""))).expect("written");
-    let arguments = ["--env-file", &file, "--admin-socket", &socket];
+    let arguments = ["--env-file", &file, "--admin-socket", &socket, "--on-missing-state=grant"];
     let checked = run(&[&["check", "--listen", "127.0.0.1:0"], &arguments[..]].concat(), &[]);
     assert!(checked.status.success(), "{}", checked.errors);
     let server = Server::start_logging(&arguments, fs::File::create(&log).expect("a log"));

@@ -79,6 +79,6 @@ fn a_restarted_server_reuses_the_address_and_continues_the_tokens() {
         assert!(Some(token) > last);
         last = Some(token);
         server.stop();
-        server = Server::start(&["--listen", &listen]);
+        server = Server::start(&["--listen", &listen, "--on-missing-state=grant"]);
     }
 }

@@ -28,7 +28,16 @@ impl<'a> SetUp<'a> {
         [("TICKETING_STATE_DIR", directory), ("TICKETING_DURABLE", self.is_durable.to_string())]
     }
 
+    /// Runs `init` where a single server would refuse to start without it.
+    fn prepare(&self) {
+        if self.run(&["check"], &[]).errors.contains("no record of an earlier run") {
+            let ended = self.run(&["init"], &[]);
+            assert!(ended.status.success(), "{}", ended.errors);
+        }
+    }
+
     fn start(&mut self) -> &mut Self {
+        self.prepare();
         (0..self.cluster.slot_count()).for_each(|slot| self.start_node(slot));
         self
     }
@@ -86,6 +95,10 @@ impl<'a> SetUp<'a> {
         assert!(checked.status.success() && checked.errors.contains(WARNING), "{}", checked.errors);
         self.start();
         self.cluster.wait_for_log(0, &[WARNING]);
+        self.expect_no_grant();
+    }
+
+    fn expect_no_grant(&self) {
         let reason = match self.cluster.identity.is_single() {
             true => "the predecessor's leases, ",
             false => "the leases that another server or cluster has left",
@@ -126,16 +139,53 @@ fn a_new_cluster_waits_for_the_locks_of_a_single_server() {
 
 #[test]
 fn every_other_number_of_nodes_waits_for_the_locks_of_a_cluster_also_after_a_crash() {
-    for (before, after, is_durable) in [(3, 5, true), (5, 3, true), (3, 1, true), (3, 1, false)] {
+    for (before, after) in [(3, 5), (5, 3)] {
         let home = home();
         let mut old = SetUp::new(&home, before, true);
         old.start().take("k", 200);
         old.stop();
-        let mut new = SetUp::new(&home, after, is_durable);
+        let mut new = SetUp::new(&home, after, true);
         new.expect_wait();
         new.kill();
         new.start().cluster.waits_for(0, &["leases"]);
     }
+}
+
+#[test]
+fn init_accepts_the_directory_of_a_former_node_and_keeps_the_wait_for_its_locks() {
+    for (is_durable, was_single) in [(true, false), (false, false), (true, true)] {
+        let home = home();
+        let mut new = SetUp::new(&home, 1, is_durable);
+        if was_single {
+            new.start().stop();
+        }
+        let mut old = SetUp::new(&home, 3, true);
+        old.start().take("k", 200);
+        assert!(new.run(&["init"], &[]).errors.contains("in use by another server"));
+        old.stop();
+
+        let ended = new.run(&["init"], &[]);
+        assert!(ended.status.success() && ended.output.contains("will wait 2"), "{}", ended.output);
+        for _ in 0..2 {
+            new.start_node(0);
+            new.expect_no_grant();
+            new.kill();
+        }
+    }
+}
+
+#[test]
+fn a_single_server_that_is_set_to_grant_still_waits_for_the_locks_of_a_cluster() {
+    let home = home();
+    let mut old = SetUp::new(&home, 3, true);
+    old.start().take("k", 200);
+    old.stop();
+
+    let mut new = SetUp::new(&home, 1, false);
+    let [(name, directory), _] = new.settings(0);
+    new.cluster.start(0, &[(name, &directory), ("TICKETING_ON_MISSING_STATE", "grant")]);
+    new.cluster.wait_for_log(0, &[WARNING]);
+    new.expect_no_grant();
 }
 
 #[test]

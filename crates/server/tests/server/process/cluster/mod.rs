@@ -18,6 +18,7 @@ mod peer_port;
 mod reload;
 mod rig;
 mod saved_state;
+mod second_bootstrap;
 mod shared_certificate;
 mod tls;
 mod unreachable_leader;

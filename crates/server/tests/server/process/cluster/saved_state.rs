@@ -1,6 +1,7 @@
 //! Nodes that resume from their state directories.
 
 use super::rig::{Cluster, NODE_COUNT};
+use crate::process::advice::assert_steps;
 use crate::process::rig::run;
 use std::fs;
 
@@ -65,7 +66,8 @@ fn a_directory_of_another_slot_or_kind_of_server_is_named() {
     assert!(checked.errors.contains("is that of slot 1, but TICKETING_SLOT is 0"));
 
     let single = run(&["--state-dir", &other, "--listen", "127.0.0.1:0", "check"], &[]);
-    assert!(single.output.contains("has a cluster node's files"), "{}", single.output);
+    let steps = ["has a cluster node's files", "cluster settings", "stop all", "init --wait"];
+    assert_steps(&single.errors, &steps);
 
     cluster.start(0, &[("TICKETING_STATE_DIR", &other)]);
     cluster.wait_for_log(0, &["is that of slot 1, but TICKETING_SLOT is 0"]);
