@@ -1,7 +1,8 @@
 //! Gives a test program the same surroundings however it was started.
 //!
 //! Servers and clients read `TICKETING_*` variables, keep inherited signals ignored, and treat
-//! SIGHUP differently on a terminal. Servers also keep files in the temporary directory. A test that is about one of these sets it up by itself.
+//! SIGHUP differently on a terminal. Servers also keep files in the temporary directory. A test
+//! that is about one of these sets it up by itself.
 
 use std::env;
 
@@ -54,6 +55,9 @@ mod linux {
     const SIGNALS: [libc::c_int; 9] =
         [SIGHUP, SIGINT, SIGQUIT, SIGTERM, SIGTSTP, SIGTTIN, SIGTTOU, SIGUSR1, SIGUSR2];
 
+    /// How many names a test program tries for its temporary directory.
+    const NAME_COUNT_MAX: usize = 1_000;
+
     /// The process that has created a temporary directory of its own, and that directory.
     static TEMPORARY: OnceLock<(u32, PathBuf)> = OnceLock::new();
 
@@ -79,16 +83,15 @@ mod linux {
             }
         }
 
-        let mut paths = (process::id()..).map(|number| env::temp_dir().join(format!("t{number}")));
-        let Some(path) = paths.find(|path| !path.exists()) else { return };
-        if fs::create_dir(&path).is_ok() {
-            // SAFETY: no other thread reads the environment, and the handler only removes files.
-            unsafe {
-                env::set_var("TMPDIR", &path);
-                libc::atexit(remove);
-            }
-            TEMPORARY.get_or_init(|| (process::id(), path));
+        let numbers = (process::id()..).take(NAME_COUNT_MAX);
+        let mut paths = numbers.map(|number| env::temp_dir().join(format!("t{number}")));
+        let Some(path) = paths.find(|path| fs::create_dir(path).is_ok()) else { return };
+        // SAFETY: no other thread reads the environment, and the handler only removes files.
+        unsafe {
+            env::set_var("TMPDIR", &path);
+            libc::atexit(remove);
         }
+        TEMPORARY.get_or_init(|| (process::id(), path));
     }
 
     /// This process still survives the signal, but the programs that it starts inherit no handler.

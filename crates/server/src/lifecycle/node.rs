@@ -82,8 +82,9 @@ pub(super) fn guard_bootstrap(
 pub(super) fn unusable_grant_file(settings: &Settings, file: &GrantFile) -> Option<String> {
     let error = file.check_usable().err().filter(|_| settings.state_dir.is_none())?;
     Some(format!(
-        "cannot create {}: {error}. This node therefore can't tell a first start from a restart, so \
-         a cluster that it helps to bootstrap will grant nothing for {OLD_LEASES_WAIT_SECONDS} s",
+        "cannot create {}: {error}. This node therefore can't tell a first start from a restart, \
+         so a cluster that it helps to bootstrap will grant nothing for \
+         {OLD_LEASES_WAIT_SECONDS} s",
         file.path().display()
     ))
 }

@@ -10,9 +10,9 @@ use std::path::{Path, PathBuf};
 use ticketing_engine::limits::OLD_LEASES_WAIT_SECONDS;
 
 /// The warning for a server that other machines can reach, and that forgets its locks on purpose.
-const FORGETS_LOCKS: &str = "TICKETING_STATE_DIR: not set, so a restart forgets all locks, and a key \
-     can then have two holders; set it to a persistent directory, but let `ticketing-server drain` \
-     finish before you restart a running server";
+const FORGETS_LOCKS: &str = "TICKETING_STATE_DIR: not set, so a restart forgets all locks, and a \
+     key can then have two holders; set it to a persistent directory, but let `ticketing-server \
+     drain` finish before you restart a running server";
 
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct StateChoice {

@@ -112,7 +112,8 @@ pub(crate) fn later_cluster_token(path: &Path) -> Option<u64> {
     later_clusters(path).into_iter().map(|(token, _)| token).max()
 }
 
-/// The clusters that have used the directory since its last single server, with their newest tokens.
+/// The clusters that have used the directory since its last single server, each with its newest
+/// token.
 fn later_clusters(path: &Path) -> Vec<(u64, Names)> {
     let own = single::recorded_token(path);
     let token_of = |names: &Names| {

@@ -1,4 +1,4 @@
-//! The file by which a node without a state directory remembers that its cluster has granted a lock.
+//! The file by which a node without a state directory remembers its cluster's first grant.
 //!
 //! If all such nodes restart within the bootstrap window, they bootstrap again, without the locks.
 //! A process that finds this file makes that new cluster wait for the old leases. The file is
