@@ -3,7 +3,7 @@
 //! It finds every reason for which `Server::bind` would fail, except too little memory for the
 //! previous run's locks, and problems that only show up when the log is read.
 
-use super::node::unusable_grant_file;
+use super::node;
 use super::state_choice::{StateChoice, describe_unusable, describe_wait};
 use crate::admin::server as admin;
 use crate::clock::unix_milliseconds;
@@ -177,9 +177,9 @@ impl Findings {
     /// Within the window, warns if a bootstrap would have to wait.
     fn check_window(&mut self, settings: &Settings, config: &ClusterConfig) {
         let is_over = !config.id.may_bootstrap(unix_milliseconds() / 1_000);
-        if !is_over {
+        if !is_over && settings.state_dir.is_none() {
             let file = GrantFile::of(&config.fingerprint());
-            self.warnings.extend(unusable_grant_file(settings, &file));
+            self.warnings.extend(node::describe_unusable(&file));
         }
 
         let directory = settings.state_dir.as_deref();

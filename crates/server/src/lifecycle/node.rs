@@ -1,6 +1,6 @@
 //! Restores a cluster node from what its earlier processes have left.
 
-use crate::config::{ClusterConfig, Settings};
+use crate::config::ClusterConfig;
 use crate::log_targets;
 use crate::os::memory;
 use crate::storage::directory::StateError;
@@ -58,15 +58,15 @@ pub(super) fn restart(
     Ok((Node::restart(settings, startup, now), store))
 }
 
-/// Keeps a second bootstrap within the window from granting keys that are still held. Returns the
-/// file that the node must create at its cluster's first grant, if it has no state directory.
+/// Keeps a second bootstrap within the window from granting keys that are still held. If the node
+/// `needs_file`, returns the file that it must create at its cluster's first grant.
 pub(super) fn guard_bootstrap(
     node: &mut Node,
-    settings: &Settings,
     config: &ClusterConfig,
+    needs_file: bool,
 ) -> Option<GrantFile> {
     let file = GrantFile::of(&config.fingerprint());
-    if let Some(warning) = unusable_grant_file(settings, &file) {
+    if needs_file && let Some(warning) = describe_unusable(&file) {
         warn!(target: log_targets::NODE_DISK, "{warning}");
         node.assume_old_leases();
         return None;
@@ -75,12 +75,12 @@ pub(super) fn guard_bootstrap(
     if file.exists() {
         node.assume_old_leases();
     }
-    settings.state_dir.is_none().then_some(file)
+    needs_file.then_some(file)
 }
 
-/// The warning for a node that has neither a state directory nor a place for its [`GrantFile`].
-pub(super) fn unusable_grant_file(settings: &Settings, file: &GrantFile) -> Option<String> {
-    let error = file.check_usable().err().filter(|_| settings.state_dir.is_none())?;
+/// The warning for a node that needs this file, if it couldn't create it.
+pub(super) fn describe_unusable(file: &GrantFile) -> Option<String> {
+    let error = file.check_usable().err()?;
     Some(format!(
         "cannot create {}: {error}. This node therefore can't tell a first start from a restart, \
          so a cluster that it helps to bootstrap will grant nothing for \

@@ -376,11 +376,8 @@ fn cluster_node(
         }
     };
 
-    let grant_file = if is_in_window && !settings.is_dev {
-        node::guard_bootstrap(&mut locks, settings, &config)
-    } else {
-        None
-    };
+    let needs_file = settings.state_dir.is_none() && is_in_window && !settings.is_dev;
+    let grant_file = node::guard_bootstrap(&mut locks, &config, needs_file);
 
     let mut engine = Engine::over(locks, connection_count_max, in_flight_count_max);
     engine.allow_long_holds(settings.long_holds);
