@@ -17,12 +17,10 @@ class CommandError(Exception):
     """A program has failed. The message is what it printed."""
 
 
-def run(words, *arguments, **options):
+def run(words, *arguments, timeout=PATIENCE_SECONDS, **options):
     """Return a program's output. Only `words` is split at spaces."""
     command = [*words.split(), *map(str, arguments)]
-    ended = subprocess.run(
-        command, capture_output=True, text=True, timeout=PATIENCE_SECONDS, **options
-    )
+    ended = subprocess.run(command, capture_output=True, text=True, timeout=timeout, **options)
     if ended.returncode:
         raise CommandError(ended.stdout + ended.stderr)
     return ended.stdout

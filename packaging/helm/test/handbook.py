@@ -27,6 +27,10 @@ def blocks(heading, page="kubernetes.md"):
 
 CREATE_TOKENS, CREATE_VALUES, INSTALL, WAIT = blocks("Install a cluster")
 (INSTALL_SINGLE,) = blocks("Install a single server")
+CREATE_SINGLE_VALUES = INSTALL_SINGLE.partition("helm install")[0]
+#: The value that skips a single server's wait on a new volume.
+(SKIP_WAIT,) = re.findall("`(onMissingState: .*?)`", section("Install a single server"))
+INSTALL_SINGLE_FOR_TESTS = INSTALL_SINGLE.replace("\nEND\n", f"\n{SKIP_WAIT}\nEND\n")
 (CLIENT_POD,) = blocks("Connect clients")
 (TLS,) = blocks("TLS")
 APPLY_RIGHTS, RIGHTS_VALUES = blocks("Rights by key")
@@ -36,8 +40,8 @@ SETTINGS, UPGRADE = blocks("Upgrade")
 (REPLACE_VOLUME,) = re.findall("node's volume is lost .*?`(.*?)`", section("When something fails"))
 (REPLACE_PODS,) = re.findall("no pod is ready.*?`(.*?)`", section("When something fails"))
 (DELETE_VOLUMES,) = re.findall("`(kubectl delete .*?)`", section("A new identity"))
-(START_WITH_WAIT,) = re.findall(
-    "`(helm .*?)`", section("The server refuses to start", "runbooks.md")
+(REPLACE_SINGLE_VOLUME,) = re.findall(
+    "`(kubectl .*?)`", section("A single server's volume is lost")
 )
 GROWING = blocks("With the Helm chart", "growing.md")
 MOVING = blocks("With the Helm chart", "moving.md")
@@ -49,8 +53,8 @@ ROTATION_SIGNS = re.findall(
 )
 
 
-def follow(*scripts):
-    return run("sh -ec", KUBECTL + "".join(scripts))
+def follow(*scripts, **options):
+    return run("sh -ec", KUBECTL + "".join(scripts), **options)
 
 
 def add_values(text):

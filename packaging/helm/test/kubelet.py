@@ -78,7 +78,7 @@ class Kubelet:
             binding = {"metadata": {"name": name}, "target": {"name": MACHINE}}
             self._api.request("POST", f"{path}/binding", binding)
         if name not in self.pods:
-            self.pods[name] = Pod(manifest, files, claims, lambda: self.objects("configmaps"))
+            self.pods[name] = Pod(manifest, files, claims)
         pod = self.pods[name]
         if not self.is_caching_secrets:
             pod.project(files)

@@ -55,9 +55,8 @@ def claim_ids(spec, claims):
 
 
 class Pod:
-    def __init__(self, manifest, files, claims, config_maps):
+    def __init__(self, manifest, files, claims):
         self.claims = claims
-        self._config_maps = config_maps
         self.metadata, self._spec = manifest["metadata"], manifest["spec"]
         (self._container,) = self._spec["containers"]
         self._security = self._spec["securityContext"]
@@ -122,8 +121,6 @@ class Pod:
     def _value(self, variable):
         if "value" in variable:
             return variable["value"]
-        if reference := variable["valueFrom"].get("configMapKeyRef"):
-            return self._config_maps()[reference["name"]]["data"][reference["key"]]
         field = variable["valueFrom"]["fieldRef"]["fieldPath"]
         return self.metadata["labels"][re.fullmatch(r"metadata\.labels\['(.*)'\]", field)[1]]
 

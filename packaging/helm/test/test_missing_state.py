@@ -1,139 +1,158 @@
-"""A single server that is set to refuse never grants on an empty volume."""
+"""A single server on an empty volume waits for the old leases, and otherwise keeps its locks."""
 
-import json
-import os
-import signal
-import subprocess
+import time
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
 
 import pytest
 
 import handbook
 from clients import url_of_notes
-from commands import REPOSITORY, SCRATCH, CommandError, eventually, run
+from commands import CHART, PATIENCE_SECONDS, REPOSITORY, SCRATCH, CommandError, eventually, run
+from kubelet import Kubelet
+from pod import Pod
 
 POD = "ticketing-0"
+WAIT_SECONDS = 282
+#: The last release whose single server granted on an empty volume by default.
+LAST_THAT_GRANTED = "93284c8c"
 FORM = """
-const { plan, parts } = require(process.argv[1]).results("kubernetes", Number(process.argv[2]));
-console.log(JSON.stringify([parts[0].text, plan.secrets.token]));
+const { parts } = require(process.argv[1]).results("kubernetes", Number(process.argv[2]));
+console.log(parts[0].text);
 """
 
 
-def visit_form(count=1):
-    """Return the script of a new visit to the deployment form, and its client token."""
+def visit_form(count: int = 1) -> str:
+    """Return the script of a new visit to the deployment form."""
     module = REPOSITORY / "docs/deployment-form/test/handbook.cjs"
-    return json.loads(run("node --eval", FORM, module, count))
+    return run("node --eval", FORM, module, count)
 
 
-def locks(kubelet):
-    return eventually(lambda: kubelet.pods[POD].execute("locks"), (CommandError, KeyError))
+def hold(kubelet: Kubelet) -> int:
+    """Keep the key `seat` from all others for the longest lease, and return its fencing token."""
+    command = "ticketing lock seat --hold-min 250s --url"
+    printing = ["--", "printenv", "TICKETING_FENCING_TOKEN"]
+    return int(eventually(lambda: run(command, url_of_notes(kubelet), *printing), CommandError))
 
 
-def hold(url):
-    eventually(
-        lambda: not run("ticketing lock seat --hold-min 250s --url", url, "--", "true"),
-        CommandError,
-    )
-
-
-def restart(kubelet):
-    """Wait until a new process of the pod has been started."""
+def assert_held(kubelet: Kubelet) -> None:
     pod = kubelet.pods[POD]
-    process = pod.process
+    eventually(lambda: pod.passes("readinessProbe"))
+    assert "seat#min" in pod.execute("locks")
+
+
+def next_pod(kubelet: Kubelet, old: Pod | None = None) -> Pod:
+    return eventually(lambda: (pod := kubelet.pods.get(POD)) is not old and pod)
+
+
+def assert_waits(pod: Pod) -> None:
+    """The server is not ready, but no probe would end it."""
+
+    def is_waiting() -> bool:
+        with pytest.raises(CommandError) as failure:
+            pod.execute("status")
+        return "waiting_for the predecessor's leases" in str(failure.value)
+
+    eventually(is_waiting)
+    assert pod.passes("startupProbe")
+    assert pod.passes("livenessProbe")
+    assert not pod.passes("readinessProbe")
+
+
+def replace_volume(kubelet: Kubelet) -> Pod:
+    old = kubelet.pods[POD]
+    handbook.follow(handbook.REPLACE_SINGLE_VOLUME)
+    new = next_pod(kubelet, old)
+    assert new.claims != old.claims
+    return new
+
+
+def restart(kubelet: Kubelet, *command: str | Path) -> None:
+    """Stop the pod's process, run a command, and wait until the next process has been started."""
+    pod = kubelet.pods[POD]
+    with kubelet.paused():
+        process = pod.process
+        process.terminate()
+        process.wait()
+        run(*command)
     eventually(lambda: pod.process is not process)
-    return pod.process
 
 
-def miss_two_mounts(kubelet):
-    """Put an empty directory in place of the volume while the server restarts."""
-    pod = kubelet.pods[POD]
+def test_the_first_installation_and_a_lost_volume_wait_and_then_grant(kubelet: Kubelet) -> None:
+    patience = {"timeout": WAIT_SECONDS + PATIENCE_SECONDS}
+    with ThreadPoolExecutor(1) as pool:
+        steps = [handbook.CREATE_TOKENS, handbook.INSTALL_SINGLE]
+        installed = pool.submit(handbook.follow, *steps, **patience)
+        assert_waits(next_pod(kubelet))
+        assert f"ready after {WAIT_SECONDS} s" in installed.result()
+    assert kubelet.pods[POD].passes("readinessProbe")
+
+    before = hold(kubelet)
+    lost = time.monotonic()
+    pod = replace_volume(kubelet)
+    assert_waits(pod)
+    with pytest.raises(CommandError, match="leases"):
+        run("ticketing lock seat --wait 1s --url", url_of_notes(kubelet), "--", "true")
+
+    handbook.follow(handbook.WAIT, **patience)
+    assert time.monotonic() - lost > WAIT_SECONDS - 1
+    assert hold(kubelet) > before
+
+
+@pytest.mark.parametrize("value", ["grant", "refuse"])
+def test_a_lost_volume_waits_once_another_value_is_removed(kubelet: Kubelet, value: str) -> None:
+    handbook.follow(handbook.CREATE_TOKENS, handbook.CREATE_SINGLE_VALUES)
+    handbook.add_values(f"onMissingState: {value}\n")
+    handbook.follow(handbook.INSTALL)
+    next_pod(kubelet)
+
+    # The upgrade must not depend on a pod that works.
+    with kubelet.paused():
+        handbook.follow(handbook.CREATE_SINGLE_VALUES, handbook.UPGRADE.partition("&&")[2])
+        old = kubelet.pods[POD]
+        handbook.follow(handbook.REPLACE_SINGLE_VOLUME, " --wait=false")
+    new = next_pod(kubelet, old)
+    assert new.claims != old.claims
+    assert_waits(new)
+
+
+def test_an_upgrade_with_reused_values_and_a_missed_mount_lose_no_lock(kubelet: Kubelet) -> None:
+    tree = f"{LAST_THAT_GRANTED}:packaging/helm"
+    run("git archive --output", Path("helm.tar").resolve(), tree, cwd=REPOSITORY)
+    run("tar -xf helm.tar")
+    handbook.follow(handbook.CREATE_TOKENS, handbook.CREATE_SINGLE_VALUES)
+    run("helm install ticketing", f"./{CHART.name}", "--values", "ticketing.yaml")
+    old = next_pod(kubelet)
+    # Every pod runs today's program, which needs this for the record that the old one wrote itself.
+    eventually(lambda: old.execute("init"), CommandError)
+    hold(kubelet)
+
+    run("helm upgrade ticketing --reuse-values", CHART)
+    pod = next_pod(kubelet, old)
+    assert_held(kubelet)
+
     mount_point = pod.path("/var/lib/ticketing")
     empty = SCRATCH / f"empty-{pod.address}"
     empty.mkdir()
     empty.chmod(0o777)
+    restart(kubelet, "mount --bind", empty, mount_point)
+    assert_waits(pod)
 
-    with kubelet.paused():
-        pod.process.terminate()
-        pod.process.wait()
-        run("mount --bind", empty, mount_point)
-    for _ in range(2):
-        assert restart(kubelet).wait() == 1
-    assert not os.listdir(empty)
-
-    with kubelet.paused():
-        pod.process.wait()
-        run("umount", mount_point)
-    assert "seat#min" in locks(kubelet)
+    restart(kubelet, "umount", mount_point)
+    assert_held(kubelet)
 
 
-def replace_volume(kubelet):
-    """The pod must refuse its new volume."""
-    old = kubelet.pods[POD]
-    handbook.follow(handbook.REPLACE_VOLUME.replace("ticketing-1", POD))
-    eventually(lambda: kubelet.pods.get(POD, old).claims != old.claims)
-    assert restart(kubelet).wait() == 1
-
-
-def assert_waits(kubelet):
-    def is_waiting():
-        try:
-            kubelet.pods[POD].execute("status")
-        except CommandError as error:
-            return "waiting_for the predecessor's leases" in str(error)
-
-    eventually(is_waiting, KeyError)
-
-
-def test_the_chart_refuses_an_empty_volume_and_can_wait_instead(kubelet):
-    handbook.follow(handbook.CREATE_TOKENS, handbook.INSTALL_SINGLE, handbook.WAIT)
-    first = kubelet.pods[POD]
-    handbook.add_values("onMissingState: refuse\n")
-    handbook.follow(handbook.UPGRADE)
-    eventually(lambda: kubelet.pods.get(POD, first) is not first)
-    handbook.follow(handbook.WAIT)
-    hold(url_of_notes(kubelet))
-
-    miss_two_mounts(kubelet)
-    replace_volume(kubelet)
-    with pytest.raises(CommandError, match="timed out"):
-        run("kubectl rollout status statefulset/ticketing --timeout 3s")
-    handbook.follow(handbook.START_WITH_WAIT)
-    assert_waits(kubelet)
-
-    waiting = kubelet.pods[POD]
-    handbook.follow(handbook.START_WITH_WAIT.replace("=wait", "=refuse"))
-    eventually(lambda: kubelet.pods.get(POD, waiting) is not waiting)
-    assert_waits(kubelet)
-
-
-def test_the_form_refuses_an_empty_volume_and_keeps_its_secrets(kubelet):
-    script, token = visit_form()
+def test_the_form_waits_on_an_empty_volume_and_keeps_its_secrets(kubelet: Kubelet) -> None:
+    script = visit_form()
     handbook.follow(script)
-    assert kubelet.objects("configmaps")["ticketing"]["data"] == {"on-missing-state": "refuse"}
-    hold(f"ticketing://{token}@{kubelet.pods[POD].address}")
+    assert_waits(next_pod(kubelet))
 
-    before = [kubelet.objects(kind) for kind in ["secrets", "configmaps"]]
-    handbook.follow(script)
+    before = kubelet.objects("secrets")
+    with pytest.raises(CommandError, match="AlreadyExists"):
+        handbook.follow(script)
     for count in 1, 3:
         with pytest.raises(CommandError, match="Nothing was changed"):
-            handbook.follow(visit_form(count)[0])
-    assert [kubelet.objects(kind) for kind in ["secrets", "configmaps"]] == before
+            handbook.follow(visit_form(count))
+    assert kubelet.objects("secrets") == before
 
-    miss_two_mounts(kubelet)
-    replace_volume(kubelet)
-    change = {"data": {"on-missing-state": "wait"}}
-    run("kubectl patch configmap ticketing --patch", json.dumps(change))
-    assert_waits(kubelet)
-
-
-def test_an_interrupted_script_of_the_form_ends_with_refuse(namespace):
-    # Without a kubelet, the script waits for the pod.
-    paste = subprocess.Popen(["sh", "-c", visit_form()[0]], start_new_session=True)
-    setting = "kubectl get configmap ticketing --output jsonpath={.data.on-missing-state}"
-    try:
-        eventually(lambda: run("kubectl get statefulset ticketing"), CommandError)
-        assert run(setting) == "grant"
-        os.killpg(paste.pid, signal.SIGINT)
-        eventually(lambda: run(setting) == "refuse")
-    finally:
-        os.killpg(paste.pid, signal.SIGKILL)
-        paste.wait()
+    assert_waits(replace_volume(kubelet))

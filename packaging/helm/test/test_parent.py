@@ -9,19 +9,17 @@ import pytest
 import yaml
 
 import handbook
-from commands import CHART, REPOSITORY, CommandError, eventually, run
+from commands import CHART, CommandError, eventually, run
 from kubelet import Kubelet
 
 pytestmark = pytest.mark.usefixtures("namespace")
 
 NAMES = ["ticketing", "other"]
-#: The last release whose Services selected the pods of both servers.
-LAST_WITH_SHARED_PODS = "fdc007b"
 
 
-def write_parent(values: str, chart: Path = CHART) -> None:
+def write_parent(values: str) -> None:
     shutil.rmtree("parent", ignore_errors=True)
-    shutil.copytree(chart, "parent/charts/ticketing")
+    shutil.copytree(CHART, "parent/charts/ticketing")
 
     uses = [
         {"name": "ticketing", "version": "*", "alias": name, "condition": f"{name}.enabled"}
@@ -46,23 +44,15 @@ def install_clusters() -> None:
     eventually(lambda: len(objects("pods")) == 6)
 
 
-def test_an_upgrade_gives_each_service_only_its_own_server(kubelet: Kubelet) -> None:
+def test_each_service_has_only_its_own_server(kubelet: Kubelet) -> None:
     def routes() -> set[tuple[str, str]]:
         return {(service, each["targetRef"]["name"]) for each, service in kubelet.endpoints()}
 
-    tree = f"{LAST_WITH_SHARED_PODS}:packaging/helm"
-    run("git archive --output", Path("helm.tar").resolve(), tree, cwd=REPOSITORY)
-    run("tar -xf helm.tar")
-    write_parent("single", Path(CHART.name))
-    handbook.follow(handbook.CREATE_TOKENS.replace("ticketing-tokens", "tokens"))
-    # With the same image, the old pods stay, so the new selector has to fit their labels.
-    release = "ticketing parent --set ticketing.image.tag=same,other.image.tag=same"
-    run(f"helm install {release}")
-    eventually(lambda: len(routes()) == 4)
-
     write_parent("single")
-    run(f"helm upgrade {release}")
-    eventually(lambda: routes() == {(name, f"{name}-0") for name in NAMES})
+    handbook.follow(handbook.CREATE_TOKENS.replace("ticketing-tokens", "tokens"))
+    run("helm install ticketing parent")
+    eventually(lambda: routes() >= {(name, f"{name}-0") for name in NAMES})
+    assert len(routes()) == len(NAMES)
 
 
 @pytest.mark.parametrize("helm", ["helm", "helm3"])

@@ -159,7 +159,7 @@ def test_an_operator_sees_a_named_holder_and_gets_a_new_token_without_a_restart(
 
 @pytest.fixture
 def single(kubelet):
-    handbook.follow(handbook.CREATE_TOKENS, handbook.INSTALL_SINGLE, handbook.WAIT)
+    handbook.follow(handbook.CREATE_TOKENS, handbook.INSTALL_SINGLE_FOR_TESTS, handbook.WAIT)
     return kubelet.pods["ticketing-0"]
 
 
@@ -181,7 +181,7 @@ def test_a_single_server_keeps_its_locks_and_gets_no_rival(kubelet, single):
 
 
 def test_a_single_server_that_was_made_durable_keeps_its_locks_over_a_crash(kubelet):
-    install = handbook.INSTALL_SINGLE.replace("durable: true\n", "")
+    install = handbook.INSTALL_SINGLE_FOR_TESTS.replace("durable: true\n", "")
     handbook.follow(handbook.CREATE_TOKENS, install, handbook.WAIT)
     single = kubelet.pods["ticketing-0"]
     with connect(kubelet) as broker:
@@ -197,13 +197,6 @@ def test_a_single_server_that_was_made_durable_keeps_its_locks_over_a_crash(kube
             assert later.token > after.token
         assert_held(kubelet, before)
         assert_held(kubelet, after)
-
-
-def test_a_lost_volume_is_replaced(kubelet: Kubelet, single: Pod) -> None:
-    handbook.follow(handbook.REPLACE_VOLUME.replace("ticketing-1", "ticketing-0"))
-    wait_for_new_pods(kubelet, {single.address})
-    assert kubelet.pods["ticketing-0"].claims != single.claims
-    assert_url_of_notes_works(kubelet)
 
 
 def test_a_rotation_needs_no_restart_and_admits_clients_that_are_ahead_of_the_server(
@@ -255,7 +248,7 @@ def test_applications_get_their_own_keys_and_a_new_one_needs_no_restart(kubelet:
 
     Path("applications").mkdir()
     add_application("shop")
-    install = handbook.INSTALL_SINGLE.replace("durable: true\n", handbook.RIGHTS_VALUES)
+    install = handbook.INSTALL_SINGLE_FOR_TESTS.replace("durable: true\n", handbook.RIGHTS_VALUES)
     handbook.follow(handbook.CREATE_TOKENS, install, handbook.WAIT)
     process = kubelet.pods["ticketing-0"].process
     eventually(lambda: lock("shop", "shop/1"), despite=CommandError)

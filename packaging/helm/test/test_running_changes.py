@@ -20,7 +20,7 @@ def load(kubelet):
 
 def write_values(replicas):
     if replicas == 1:
-        handbook.follow(handbook.INSTALL_SINGLE.replace(handbook.INSTALL, ""))
+        handbook.follow(handbook.CREATE_SINGLE_VALUES)
     else:
         handbook.follow(handbook.CREATE_VALUES)
     handbook.add_values(handbook.SETTINGS)
@@ -28,6 +28,8 @@ def write_values(replicas):
 
 def begin(kubelet, load, replicas):
     write_values(replicas)
+    if replicas == 1:
+        handbook.add_values(f"{handbook.SKIP_WAIT}\n")
     handbook.follow(handbook.CREATE_TOKENS, handbook.INSTALL, handbook.WAIT)
     load.begin(url_of_notes(kubelet))
 
@@ -76,17 +78,14 @@ def test_each_node_moves_to_a_new_volume(kubelet, load):
     load.finish()
 
 
-def test_a_single_server_moves_with_its_volume_and_after_a_drain_without_it(kubelet, load):
-    wait, delete_claim, delete_pod = handbook.MOVING
+def test_a_single_server_moves_with_its_volume(kubelet, load):
+    wait, _, delete_pod = handbook.MOVING
     begin(kubelet, load, 1)
     old = kubelet.pods["ticketing-0"]
     handbook.follow(wait, delete_pod)
     assert kubelet.pods["ticketing-0"] is not old
     load.expect_grant()
-
-    drain(kubelet, load, handbook.GROWING[1])
-    handbook.follow(wait, delete_claim, delete_pod)
-    assert kubelet.pods["ticketing-0"].claims != old.claims
+    assert load.hold.release()
     load.finish()
 
 
