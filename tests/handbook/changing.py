@@ -15,12 +15,22 @@ import threading
 import time
 
 import ticketing
-from servers import PATIENCE_SECONDS, REPOSITORY, eventually, free_address, temporary_processes
+from servers import (
+    PATIENCE_SECONDS,
+    REPOSITORY,
+    eventually,
+    free_address,
+    init,
+    temporary_processes,
+)
 
 CALLER_COUNT = 3
+# Each set-up has a URL, and gets callers of its own.
+SET_UP_COUNT_MAX = 3
 WORK_SECONDS = 0.01
 # Longer than any pause, even on a busy machine.
 LEASE_SECONDS = 60
+HOLD_TERMS = {"wait": PATIENCE_SECONDS, "lease": LEASE_SECONDS, "hold_max": 3600}
 TOKEN = "the-token-that-is-turned-on-later"
 
 _machine_numbers = itertools.count()
@@ -52,6 +62,8 @@ class Machine:
                 case ["sudo", "systemctl", "restart", "ticketing-server"]:
                     self.stop()
                     self.start()
+                case ["sudo", "ticketing-server", "init", "--state-dir", "/var/lib/ticketing"]:
+                    init(self.state)
                 case ["sudo", "ticketing-server", *arguments]:
                     self.ask(*arguments)
                 case _:
@@ -107,7 +119,8 @@ class Clients:
         self.inside = threading.Lock()
         self.grants = []
         self.callers = []
-        self.pool = stack.enter_context(concurrent.futures.ThreadPoolExecutor(2 * CALLER_COUNT))
+        thread_count = SET_UP_COUNT_MAX * CALLER_COUNT
+        self.pool = stack.enter_context(concurrent.futures.ThreadPoolExecutor(thread_count))
 
     def connect(self, url):
         """Start further callers, and return their broker once a lock was granted."""
@@ -151,12 +164,13 @@ def under_load(processes, count, title):
     """Yield so many running machines, their URL, their clients and a long hold."""
     machines = [Machine(processes) for _ in range(count)]
     url = configure(machines)
+    if count == 1:
+        init(machines[0].state)
     for machine in machines:
         machine.start()
     with contextlib.ExitStack() as stack:
         clients = Clients(stack)
-        terms = {"wait": PATIENCE_SECONDS, "lease": LEASE_SECONDS, "hold_max": 3600}
-        hold = clients.connect(url).acquire("report", **terms)
+        hold = clients.connect(url).acquire("report", **HOLD_TERMS)
         yield machines, url, clients, hold
         print(f"{title}: the longest pause took {clients.finish():.2f} s")
     for machine in machines:
@@ -177,19 +191,26 @@ def drain(machine, step, hold):
         drained.result()
 
 
-def grow(processes, before, after):
-    """Change the number of servers, on the old machines as far as there are enough."""
-    drain_step, disable, enable, wait = steps("growing.md")
-    with under_load(processes, before, f"from {before} to {after}") as (machines, _, clients, hold):
-        drain(machines[-1], drain_step, hold)
-        for machine in machines:
-            machine.follow(disable)
-        machines[:] = (machines + [Machine(processes) for _ in range(after)])[:after]
-        url = configure(machines)
-        for machine in machines:
-            machine.follow(enable)
-        machines[0].follow(wait)
-        clients.connect(url)
+def grow(processes, *counts, is_reusing=True):
+    """Go through these numbers of servers, by default reusing the old machines."""
+    drain_step, disable, prepare, enable, wait = steps("growing.md")
+    title = "from " + " to ".join(map(str, counts))
+    with under_load(processes, counts[0], title) as (machines, _, clients, hold):
+        for count in counts[1:]:
+            drain(machines[-1], drain_step, hold)
+            for machine in machines:
+                machine.follow(disable)
+
+            reused = machines if is_reusing else []
+            machines[:] = (reused + [Machine(processes) for _ in range(count)])[:count]
+            if count == 1:
+                machines[0].follow(prepare)
+            url = configure(machines)
+            for machine in machines:
+                machine.follow(enable)
+            machines[0].follow(wait)
+            hold = clients.connect(url).acquire("report", **HOLD_TERMS)
+        assert hold.release()
 
 
 def move(processes, count):
@@ -245,8 +266,9 @@ def turn_on_client_tls(processes, count):
 def main():
     """Take every way that the pages describe."""
     with temporary_processes() as processes:
-        for before, after in [(1, 3), (3, 5), (5, 3), (3, 1)]:
-            grow(processes, before, after)
+        for counts in [(1, 3, 1), (3, 5), (5, 3), (3, 1)]:
+            grow(processes, *counts)
+        grow(processes, 3, 1, is_reusing=False)
         for count in (1, 3):
             move(processes, count)
             turn_on_client_tls(processes, count)

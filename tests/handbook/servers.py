@@ -40,6 +40,12 @@ def free_address():
     return f"127.0.0.1:{port}"
 
 
+def init(directory: pathlib.Path) -> None:
+    """Prepare the state directory of a new single server."""
+    command = ["ticketing-server", "init", "--state-dir", directory]
+    subprocess.run(command, check=True, stdout=subprocess.DEVNULL)
+
+
 @contextlib.contextmanager
 def temporary_processes():
     """Yield `Processes` in a temporary directory. A failure prints their logs."""
@@ -83,6 +89,8 @@ class Cluster:
             TICKETING_LISTEN=self.addresses[slot],
             TICKETING_HTTP_LISTEN=self.http_addresses[slot],
             TICKETING_ADMIN_SOCKET=str(self.processes.directory / f"{self.name}-{slot}.socket"),
+            # A volatile node leaves a file there.
+            TMPDIR=str(self.processes.directory),
             **state,
             **self.settings,
         )
