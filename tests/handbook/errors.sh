@@ -13,8 +13,9 @@ server=
 holder=
 trap 'kill -KILL $program $server $holder 2>/dev/null || true' EXIT
 
+# Each server begins with all keys free, even after a crash.
 start_server() {
-  ticketing-server --log error --admin-socket admin "$@" >/dev/null &
+  ticketing-server --log error --admin-socket admin --on-missing-state grant "$@" >/dev/null &
   server=$!
 }
 

@@ -182,11 +182,10 @@ def hold_across_restarts(processes, record, *, is_durable):
 
 
 def start_single(processes, name, address):
-    """Start a server without a state directory, and return the path of its log."""
+    """Start a server that knows of no earlier locks, and return the path of its log."""
     socket = str(processes.directory / f"{name}.socket")
-    processes.start(
-        name, "ticketing-server", "--listen", address, "--admin-socket", socket, **SETTINGS
-    )
+    flags = ["--listen", address, "--admin-socket", socket, "--on-missing-state", "grant"]
+    processes.start(name, "ticketing-server", *flags, **SETTINGS)
     return processes.directory / f"{name}.log"
 
 

@@ -54,6 +54,7 @@ class Site:
         """Make the files by the steps of the page, and return the server's flags."""
         self.run("ticketing-server certificates --hosts 127.0.0.1 --out site")
         self.run(f"cd site && {MAKE_TOKEN}")
+        self.run("ticketing-server init --state-dir site/slot-0/state")
         self.url = f"ticketings://{self.public[0]}?ca={self.directory}/site/ca.pem"
         return "--tls-cert cert.pem --tls-key key.pem --operator-token-file ../operator-token"
 

@@ -39,7 +39,7 @@ fi >>journal
 END
 chmod +x migrate
 
-ticketing-server --log error --admin-socket admin --long-holds true >/dev/null &
+ticketing-server --log error --admin-socket admin --on-missing-state grant --long-holds true >/dev/null &
 server=$!
 until_seen status_has "ready true"
 

@@ -15,7 +15,7 @@ import subprocess
 import threading
 
 from prometheus import Prometheus, get
-from servers import REPOSITORY, SLOTS, Cluster, eventually, free_address, temporary_processes
+from servers import REPOSITORY, SLOTS, Cluster, eventually, free_address, init, temporary_processes
 from ticketing import Broker, BusyError, TicketingError
 
 FILES = REPOSITORY / "packaging" / "monitoring"
@@ -248,6 +248,7 @@ def start_single(processes, http_address):
     address, tls = free_address(), certificate(processes.directory, days=7)
     rights = processes.directory / "rights"
     rights.write_text(f"application reports\ntoken {APPLICATION_TOKEN}\nall-keys\n")
+    init(processes.directory / "single")
     processes.start(
         SINGLE,
         "ticketing-server",

@@ -4,6 +4,7 @@ The cluster is that of `cluster new --tls`, and one lock is held throughout the 
 """
 
 import contextlib
+import os
 import re
 import shutil
 import signal
@@ -203,6 +204,8 @@ def replace_ca(site, missed):
 
 def main():
     with temporary_processes() as processes:
+        # The nodes' default admin sockets are there.
+        os.environ["TMPDIR"] = str(processes.directory)
         site = Site(processes)
         old = (site.kept / "slot-0" / "token").read_text().strip()
         new = run(site.directory, "openssl", "rand", "-hex", "32").strip()

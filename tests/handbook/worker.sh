@@ -26,7 +26,7 @@ works_again() { tail -n 1 first | grep "^working"; }
 is_long_hold() { ticketing-server locks --json --admin-socket admin | grep '"long_hold":true'; }
 token_in() { sed -n '1s/^working with fencing token //p' "$1"; }
 
-ticketing-server --log error --admin-socket admin --long-holds true >/dev/null &
+ticketing-server --log error --admin-socket admin --on-missing-state grant --long-holds true >/dev/null &
 started+=($!)
 
 # One works, and the other waits.
