@@ -187,7 +187,7 @@ fn a_round_that_would_not_outlast_the_foreign_leases_is_not_promised() {
 fn assumed_old_leases_are_the_longest_however_late_the_bootstrap_is() {
     let mut bootstrap = bootstrap(&[10, 11, OWN]);
     bootstrap.assume_old_leases();
-    for now in [NOW, NOW.after(std::time::Duration::from_secs(3_600))] {
+    for now in [NOW, NOW.after(Duration::from_secs(3_600))] {
         assert_eq!(bootstrap.own_status(now).foreign_lease_seconds, Some(LEASE_SECONDS_MAX));
     }
 }
