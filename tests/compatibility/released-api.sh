@@ -1,26 +1,26 @@
 #!/usr/bin/env bash
 # Checks that the API listings below the current folder have every entry that they had in a release: released-api.sh COMMIT
+# An entry may be marked as `removed: ` or `widened: `.
 set -euo pipefail
 export LC_ALL=C
 release=${1:?usage: released-api.sh COMMIT}
 
-if ! listings=$(git ls-tree -r --name-only "$release" | grep 'public-api\.txt$'); then
+# 0.1.13 also has listings of crates that aren't meant for other programs.
+if ! listings=$(git ls-tree -r --name-only "$release" | grep 'public-api\.txt$' | grep -vE '/(auth|server|wire-codec)-public-api'); then
   echo "error: found no listings in commit $release; use a clone with the whole history (git fetch --unshallow)" >&2
   exit 1
 fi
-# A closed set cannot become wider.
-entries() { sed '/: exactly {/!s/^widened: //' "$1" | sort --unique; }
-
-# Older releases have the listings of tests/compatibility in this folder.
-former_folder=conformance/compatibility
 
 status=0
 for listing in $listings; do
-  current=${listing/#$former_folder/tests/compatibility}
-  listed=$(entries "$current")
-  gone=$(git show "$release:$listing" | entries - | comm -23 - <(printf '%s\n' "$listed"))
+  released=$(git show "$release:$listing" | sed -E '/^(removed|widened): /d' | sort --unique)
+  # A closed set cannot become wider.
+  listed=$(sed 's/^removed: //; /: exactly {/!s/^widened: //' "$listing" | sort --unique)
+
+  gone=$(comm -23 <(printf %s "$released") <(printf %s "$listed"))
   if [ -n "$gone" ]; then
-    printf '%s\n' "error: $current lacks these entries of release $release:" "$gone" "Released programs need them. Restore them." >&2
+    printf '%s\n' "error: $listing lacks these entries of release $release:" "$gone" \
+      "Released programs need them. Restore them, or see \"Break something on purpose\" in tests/compatibility/README.md." >&2
     status=1
   fi
 done

@@ -19,8 +19,6 @@ STANDARD_CRATES = {"alloc", "core", "std"}
 # Names of the standard library that this workspace has too.
 AMBIGUOUS = {"Error", "Instant"}
 AUTO_TRAITS = {"Send", "Sync", "Unpin"}
-# Programs read it from flags and variables, so it may gain fields.
-GROWING_STRUCT = "Settings"
 # The values of constants in a module of this name may change.
 LIMITS = "limits"
 
@@ -229,7 +227,7 @@ def fields(crate: Crate, item: Json, shape: Json, path: str) -> Iterator[str]:
     public = [crate.item(number) for number in numbers if number is not None]
     for field in public:
         yield f"{path}.{field['name']}: {crate.type(field['inner']['struct_field'])}"
-    if is_whole and item["name"] != GROWING_STRUCT:
+    if is_whole:
         yield from exhaustive(item, [field["name"] for field in public], path)
 
 

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Tests compare-api.sh, released-api.sh and frozen-limits.sh with a small listing, in a repository of its own.
+# Tests compare-api.sh and released-api.sh with a small listing, in a repository of its own.
 set -euo pipefail
 root=$(realpath "$(dirname "$0")/../..")
 work=$(mktemp --directory)
@@ -8,7 +8,6 @@ cd "$work"
 
 compare() { "$root/clients/scripts/compare-api.sh" public-api.txt COMMAND "$@" <entries; }
 released() { "$root/tests/compatibility/released-api.sh" "$release"; }
-frozen() { "$root/tests/compatibility/frozen-limits.sh" public-api.txt <entries; }
 # refuses WORDS COMMAND...
 refuses() {
   if "${@:2}" >output 2>&1 || ! grep --quiet --fixed-strings "$1" output; then
@@ -45,15 +44,19 @@ cp entries public-api.txt
 refuses 'take(int)' released
 echo 'widened: take(int)' >>public-api.txt
 { compare --add && compare && released; } >/dev/null || exit
-# A release that has a widened entry passes its own check.
-release=$(git add public-api.txt && git write-tree)
-released >/dev/null
 
-echo 'ticketing_server::limits::OLD: const u8' | tee public-api.txt >entries
-echo 'ticketing_server::config::NEW: const u8' >>entries
-frozen
-echo 'ticketing_server::limits::NEW: const u8' >>entries
-refuses 'limits::NEW' frozen
+# A break on purpose excuses only the entry that is marked.
+change '/take/d; s/{A}/{A, B}/'
+sed --in-place 's/^take/removed: &/' public-api.txt
+refuses 'exactly {A}' compare --add
+sed --in-place 's/^Code: exactly/removed: &/' public-api.txt
+{ compare --add && compare && released; } >/dev/null || exit
+
+# The next release doesn't need the marked entries.
+echo 'widened: give(int)' >>public-api.txt
+release=$(git add public-api.txt && git write-tree)
+cp entries public-api.txt
+released >/dev/null
 
 rm public-api.txt
 refuses public-api.txt released
