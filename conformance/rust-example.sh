@@ -13,6 +13,7 @@ tokio = { version = "1", features = ["macros", "rt-multi-thread"] }
 # With the features that these have in the workspace, its builds of ring and rustls are reused.
 getrandom = { version = "0.2", features = ["std"] }
 once_cell = "1"
+$(! grep -q 'tracing::' src/main.rs || echo 'tracing = { version = "0.1", default-features = false }')
 
 [workspace]
 

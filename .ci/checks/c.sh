@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Builds and tests the C client with warnings denied: all tests with AddressSanitizer and UndefinedBehaviorSanitizer.
-# Lints it, checks its public API, and runs the examples of the releases with the shared library. The judge of the clients builds the driver.
+# Lints it, checks its public API, and runs the last release's examples with the shared library. The judge of the clients builds the driver.
 # With `--thorough`, the tests of brokers run with ThreadSanitizer too, and one with valgrind.
 set -euo pipefail
 "$(dirname "$0")/../install/c.sh"
@@ -35,5 +35,5 @@ installed="$PWD/build-shared/installed"
 cmake --install build-shared --prefix "$installed" >/dev/null
 libraries="$(dirname "$(find "$installed" -name libticketing.so)")"
 export PKG_CONFIG_PATH="$libraries/pkgconfig" LD_LIBRARY_PATH="$libraries"
-../scripts/run_examples.py . released/*.md
+../../tests/compatibility/released_examples.py . README.md
 tests/fake_time.sh

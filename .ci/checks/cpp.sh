@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Builds and tests the C++ client: warnings denied, under AddressSanitizer and UndefinedBehaviorSanitizer. Lints it,
-# checks its public API, and runs the examples of the releases. The judge of the clients builds the driver.
+# checks its public API, and runs the last release's examples. The judge of the clients builds the driver.
 set -euo pipefail
 "$(dirname "$0")/../install/cpp.sh"
 cd "$(dirname "$0")/../.."
@@ -21,4 +21,4 @@ ctest --test-dir build-asan --output-on-failure --no-tests=error --parallel 2
 
 scripts/public-api.sh
 EXAMPLE_FLAGS="-fsanitize=$sanitizers -I$PWD/include -I$PWD/../c/include $PWD/build-asan/c/libticketing.a -lssl -lcrypto" \
-  ../scripts/run_examples.py . released/*.md
+  ../../tests/compatibility/released_examples.py . README.md

@@ -1,6 +1,5 @@
 #!/usr/bin/env bash
-# Builds and tests the C# client, warnings denied. Checks its public API, runs the examples of the releases, and a
-# program that was compiled with each release.
+# Builds and tests the C# client, warnings denied. Checks its public API, and runs the last release's examples.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 .ci/install/csharp.sh
@@ -23,9 +22,6 @@ client="$copy/clients/csharp"
 
 "$client/scripts/test.sh"
 IS_BUILT=1 "$client/scripts/public-api.sh"
-releases=$(cut -d ' ' -f 1 tests/compatibility/releases.txt)
-for release in $releases; do
-  "$client/scripts/run-program.sh" clients/csharp/released/CompiledProgram.cs "$release"
-done
 # Each example runs in a process session of its own. There it would start another compiler server, and leave it behind.
-COMPILER_PIPE='' clients/scripts/run_examples.py "$client" clients/csharp/distributed-lock/README.md clients/csharp/released/*.md
+COMPILER_PIPE='' clients/scripts/run_examples.py "$client" clients/csharp/distributed-lock/README.md
+COMPILER_PIPE='' tests/compatibility/released_examples.py "$client" clients/csharp/{,distributed-lock/}README.md

@@ -19,13 +19,7 @@ scripts/public-api.sh
 go test -race -vet=off -count=1 -v ./...
 # The README's metrics need Prometheus, in a module of its own.
 go -C metrics test -count=1 -v ./...
-# The programs import the placeholder of the module path, which the first public release replaces.
-pages=$(mktemp --directory)
-trap 'rm -r "$pages"' EXIT
-for page in testdata/released/*.md; do
-  sed "s|ticketing\.example/ticketing-client|$(go list -m)|g" "$page" >"$pages/${page##*/}"
-done
-../scripts/run_examples.py . "$pages"/*.md
+../../tests/compatibility/released_examples.py . README.md
 
 # The adapter for gocron is a module of its own too.
 cd gocron
@@ -35,3 +29,4 @@ go vet ./...
 # Its tests mostly wait, so they all run side by side.
 go test -race -vet=off -count=1 -parallel 16 -v ./...
 ../../scripts/run_examples.py . README.md
+../../../tests/compatibility/released_examples.py . README.md

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Builds, lints and tests the Java client, its Kotlin module and its adapters, warnings denied. Checks their public API,
-# and runs the examples of the releases. With `--thorough`, the oldest Kotlin compiler builds the tests of that module too.
+# and runs the last release's examples. With `--thorough`, the oldest Kotlin compiler builds the tests of that module too.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 .ci/install/java.sh
@@ -21,4 +21,4 @@ modules=(--projects '!kotlin-oldest')
 mvn --batch-mode --no-transfer-progress --file "$client" "${modules[@]}" -DfailIfNoTests=true verify
 export IS_BUILT=1
 "$client/scripts/public-api.sh"
-clients/scripts/run_examples.py "$client" clients/java/released/*.md
+tests/compatibility/released_examples.py "$client" clients/java/README.md

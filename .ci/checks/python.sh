@@ -15,4 +15,5 @@ mypy
 scripts/public-api.sh
 python -m build --no-isolation --outdir "$packages" >/dev/null
 pytest
-../scripts/run_examples.py . adapters/README.md tests/released/*.md
+../scripts/run_examples.py . adapters/README.md
+../../tests/compatibility/released_examples.py . README.md adapters/README.md

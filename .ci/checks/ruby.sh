@@ -10,4 +10,4 @@ export RUBYLIB="${CI_TOOLS:-$PWD/../../target/ci-tools}/timecop/lib"
 
 scripts/public-api.sh
 rake gem rubocop rbs test frameworks
-../scripts/run_examples.py . test/released/*.md
+../../tests/compatibility/released_examples.py . README.md

@@ -3,8 +3,7 @@
 
 The marks before the examples are those of the clients' READMEs. Each command runs in an empty
 directory, with the client's directory in $CLIENT and its server in $TICKETING_URL.
-$CONFORMANCE_SERVER is the server program. An example of a README.md must read the environment. On
-other pages, such as those of the releases, its addresses are replaced.
+$CONFORMANCE_SERVER is the server program.
 """
 
 from __future__ import annotations
@@ -38,7 +37,8 @@ MARK = "<!-- run"
 BLOCK = re.compile(
     r"^<!-- run( on a cluster)?: (\S+): ([^\n]+) -->\n+```[\w,]*\n(.*?)^```$", re.M | re.S
 )
-NODES = ("a.example:5225", "b.example:5225", "c.example:5225")
+NODE_COUNT = 3
+DEFAULT_PORT = 5225
 #: An example whose text has these words must print them, and a token.
 GRANT = "with fencing token"
 
@@ -56,8 +56,6 @@ class Example(NamedTuple):
 class Service(NamedTuple):
     """A running server or cluster."""
 
-    #: What replaces the addresses of the examples.
-    addresses: dict[str, str]
     variables: dict[str, str]
     files: list[Path]
 
@@ -72,9 +70,9 @@ def examples(page: Path) -> list[Example]:
 
 
 @contextmanager
-def server(settings: dict[str, str]) -> Iterator[subprocess.Popen[str]]:
-    """Run a server process until the end of the block."""
-    environment = ENVIRONMENT | settings | {"TICKETING_LOG": "error"}
+def server(directory: Path, settings: dict[str, str]) -> Iterator[subprocess.Popen[str]]:
+    """Run a server process until the end of the block, with its temporary files in `directory`."""
+    environment = ENVIRONMENT | settings | {"TICKETING_LOG": "error", "TMPDIR": str(directory)}
     with subprocess.Popen(SERVER, env=environment, stdout=subprocess.PIPE, text=True) as process:
         try:
             yield process
@@ -96,12 +94,11 @@ def start_single(stack: ExitStack, directory: Path) -> Service:
     """Start a single server without a token that allows long holds."""
     admin = str(directory / SINGLE_ADMIN_SOCKET)
     settings = {"TICKETING_LISTEN": "127.0.0.1:0", "TICKETING_ADMIN_SOCKET": admin}
-    process = stack.enter_context(server(settings | {"TICKETING_LONG_HOLDS": "true"}))
+    process = stack.enter_context(server(directory, settings | {"TICKETING_LONG_HOLDS": "true"}))
     wait_until_ready(process, admin)
     assert process.stdout is not None
     address = process.stdout.readline().split("listening on ")[1].split()[0]
-    variables = {"TICKETING_URL": f"ticketing://{address}"}
-    return Service({":5225": address.removeprefix("127.0.0.1")}, variables, [])
+    return Service({"TICKETING_URL": f"ticketing://{address}"}, [])
 
 
 def free_addresses(count: int) -> list[str]:
@@ -129,7 +126,7 @@ def make_certificates(directory: Path, host: str) -> None:
 
 def start_cluster(stack: ExitStack, directory: Path) -> Service:
     """Start three nodes with a token and TLS."""
-    addresses = free_addresses(2 * len(NODES))
+    addresses = free_addresses(2 * NODE_COUNT)
     clients, peers = addresses[::2], addresses[1::2]
     make_certificates(directory, clients[0].split(":")[0])
     slots = ",".join(map("/".join, zip(clients, peers, strict=True)))
@@ -149,7 +146,7 @@ def start_cluster(stack: ExitStack, directory: Path) -> Service:
             "TICKETING_TLS_CERT": str(directory / "node.pem"),
             "TICKETING_TLS_KEY": str(directory / "node.key"),
         }
-        nodes.append((stack.enter_context(server(settings)), admin))
+        nodes.append((stack.enter_context(server(directory, settings)), admin))
     for node in nodes:
         wait_until_ready(*node)
     token = identity["TICKETING_TOKEN"]
@@ -159,18 +156,15 @@ def start_cluster(stack: ExitStack, directory: Path) -> Service:
         "TICKETING_TOKEN": token,
         "TICKETING_FINGERPRINT": fingerprint,
     }
-    return Service(dict(zip(NODES, clients, strict=True)), variables, [directory / "ca.pem"])
+    return Service(variables, [directory / "ca.pem"])
 
 
 def run(example: Example, service: Service, client: Path, directory: Path) -> str | None:
     """Run an example. Returns why it has failed, or None."""
     text = example.text
-    for shown, real in service.addresses.items():
-        if shown in text and example.page.name == "README.md":
-            return f"it has the fixed address {shown}; read the environment instead"
-        if shown not in text and "env" not in text.lower():
-            return f"it neither connects to {shown} nor reads the environment"
-        text = text.replace(shown, real)
+    # A server on this machine's default port would let such an example pass.
+    if f":{DEFAULT_PORT}" in text:
+        return "it has a fixed address; read the environment instead"
     (directory / example.file).parent.mkdir(parents=True, exist_ok=True)
     (directory / example.file).write_text(text)
     for file in service.files:
@@ -207,7 +201,6 @@ def main() -> int:
     found = [example for page in sys.argv[2:] for example in examples(Path(page))]
     status = 0
     services: dict[Path | None, Service] = {}
-    failures: dict[Example, str | None] = {}
     with tempfile.TemporaryDirectory() as work, ExitStack() as stack:
         for example in found:
             # Each page gets its own single server, or the minimum hold of its job would skip that
@@ -216,12 +209,7 @@ def main() -> int:
             if user not in services:
                 start = start_cluster if example.needs_cluster else start_single
                 services[user] = start(stack, Path(tempfile.mkdtemp(dir=work)))
-            # An example that several pages share runs once.
-            content = example._replace(page=Path())
-            if content not in failures:
-                directory = Path(tempfile.mkdtemp(dir=work))
-                failures[content] = run(example, services[user], client, directory)
-            failure = failures[content]
+            failure = run(example, services[user], client, Path(tempfile.mkdtemp(dir=work)))
             verdict = "ok" if failure is None else f"FAIL: {failure}"
             print(f"{example.page}: {example.file}: {verdict}", flush=True)
             status |= failure is not None

@@ -1,83 +1,87 @@
-"""Finds the examples of a release's READMEs that no page has, and writes its page."""
+#!/usr/bin/env python3
+"""Runs the last release's examples with today's client: released_examples.py CLIENT README...
+
+It takes each README from git, and passes the examples that today's README no longer has to
+clients/scripts/run_examples.py. Other checks run those that haven't changed.
+"""
 
 import re
 import subprocess
+import sys
+import tempfile
 from pathlib import Path
-from typing import NamedTuple
+
+RUNNER = Path(__file__).resolve().parents[2] / "clients/scripts/run_examples.py"
+TABLE = "tests/compatibility/releases.txt"
+PROJECT = "packaging/project.toml"
 
 BLOCK = re.compile(
     r"^(?:(?P<mark><!-- run[^\n]*-->)\n+)?```(?P<language>[^\n]*)\n(?P<code>.*?)^```$", re.M | re.S
 )
-BUILDING_COMMAND = re.compile(r'"\$CLIENT/scripts/example\.sh" (\S+)')
-
-
-class Client(NamedTuple):
-    name: str
-    #: The folder below which its READMEs are.
-    home: str
-    #: The folder that has a page for each release with new examples.
-    pages: str
-    #: Replaces the READMEs' command, which would build the library once more.
-    command: str | None = None
-
-    def page(self, commit: str) -> Path:
-        return Path(self.pages, f"{commit}.md")
-
-
-RUST = Client("Rust", "crates/client", "tests/compatibility/examples")
-CLIENTS = [
-    Client(
-        "C",
-        "clients/c",
-        "clients/c/released",
-        r"cc -Wall -Wextra -Werror \1 $(pkg-config --cflags --libs ticketing) && ./a.out",
+GO_MODULE = re.compile(r'^go_module = "(.*)"', re.M)
+#: The READMEs' commands build the library in a folder that another check may be using.
+COMMANDS = {
+    r'"\$CLIENT/scripts/example\.sh" (\S+\.c) ': (
+        r"cc -Wall -Wextra -Werror \1 $(pkg-config --cflags --libs ticketing) && ./a.out "
     ),
-    Client(
-        "C++",
-        "clients/cpp",
-        "clients/cpp/released",
-        r"c++ -std=c++17 -Wall -Wextra -Werror \1 $EXAMPLE_FLAGS && ./a.out",
+    r'"\$CLIENT/scripts/example\.sh" (\S+\.cpp) ': (
+        r"c++ -std=c++17 -Wall -Wextra -Werror \1 $EXAMPLE_FLAGS && ./a.out "
     ),
-    Client(
-        "C#", "clients/csharp", "clients/csharp/released", r'"$CLIENT/scripts/run-program.sh" \1'
-    ),
-    Client("Go", "clients/go", "clients/go/testdata/released"),
-    Client("Java and Kotlin", "clients/java", "clients/java/released"),
-    Client("JavaScript", "clients/javascript", "clients/javascript/test/released"),
-    Client("Python", "clients/python", "clients/python/tests/released"),
-    Client("Ruby", "clients/ruby", "clients/ruby/test/released"),
-    RUST,
-]
+    r'"\$CLIENT/scripts/example\.sh" (\S+\.cs) ': r'"$CLIENT/scripts/run-program.sh" \1 ',
+}
+RUST_MARK = '<!-- run: src/main.rs: "$CLIENT/conformance/rust-example.sh" -->'
 
 
 def git(*arguments: str) -> str:
     return subprocess.check_output(["git", *arguments], encoding="utf-8")
 
 
-def examples(text: str) -> dict[str, str]:
-    """The blocks by their code. Marked ones are run, and Rust compiles its others too."""
-    blocks = BLOCK.finditer(text)
-    return {it["code"]: it[0] for it in blocks if it["mark"] or it["language"].startswith("rust")}
+def examples(readme: str) -> dict[str, str]:
+    """Returns the marked blocks and the Rust doc tests by their code, in a form that can be run."""
+    found = {}
+    for block in BLOCK.finditer(readme):
+        mark, language, code = block.groups()
+        if mark:
+            for pattern, command in COMMANDS.items():
+                mark = re.sub(pattern, command, mark)
+            found[code] = f"{mark}\n```{language}\n{code}```\n"
+        elif language in ("rust", "rust,no_run"):
+            main = "" if "fn main(" in code else "fn main() {}\n"
+            found[code] = f"{RUST_MARK}\n```rust\n{code}{main}```\n"
+    return found
 
 
-def missing(client: Client, commit: str) -> list[str]:
-    """The blocks of the release whose code is on none of the client's pages."""
-    files = git("ls-tree", "-r", "--name-only", commit, client.home).splitlines()
-    readmes = (git("show", f"{commit}:{file}") for file in files if file.endswith("/README.md"))
-    stored = examples("".join(page.read_text("utf-8") for page in Path(client.pages).glob("*.md")))
-    return [block for code, block in examples("".join(readmes)).items() if code not in stored]
+def changed_examples(root: Path, release: str, readme: Path) -> list[str]:
+    """Returns the examples that a README had in the release, and no longer has."""
+    released = git("show", f"{release}:{readme.resolve().relative_to(root).as_posix()}")
+
+    # Go's examples import the module's path, which is a placeholder until the first publication.
+    [old_module] = GO_MODULE.findall(git("show", f"{release}:{PROJECT}"))
+    [new_module] = GO_MODULE.findall((root / PROJECT).read_text("utf-8"))
+    released = released.replace(old_module, new_module)
+
+    current = examples(readme.read_text("utf-8"))
+    return [block for code, block in examples(released).items() if code not in current]
 
 
-def write_page(client: Client, commit: str) -> None:
-    """Does nothing if the release has a page, or needs none."""
-    blocks = "\n\n".join(missing(client, commit))
-    if not blocks or client.page(commit).exists():
-        return
-    if client.command:
-        blocks = BUILDING_COMMAND.sub(client.command, blocks)
-    client.page(commit).write_text(
-        f"# The {client.name} examples of release {commit}\n\n"
-        "The code is that of the release's READMEs, and never changes. "
-        f"Examples that an earlier release has are left out.\n\n{blocks}\n",
-        "utf-8",
-    )
+def main() -> int:
+    if len(sys.argv) < 3:
+        sys.exit(__doc__)
+    client, *readmes = sys.argv[1:]
+    root = Path(git("rev-parse", "--show-toplevel").rstrip("\n")).resolve()
+    release = (root / TABLE).read_text().splitlines()[-1].split()[0]
+
+    status = 0
+    for readme in readmes:
+        blocks = changed_examples(root, release, Path(readme))
+        print(f"{readme}: examples of {release} that have changed: {len(blocks)}", flush=True)
+        if blocks:
+            with tempfile.TemporaryDirectory() as folder:
+                page = Path(folder, f"{release}.md")
+                page.write_text("\n".join(blocks), "utf-8")
+                status |= subprocess.call([sys.executable, RUNNER, client, page]) != 0
+    return status
+
+
+if __name__ == "__main__":
+    sys.exit(main())

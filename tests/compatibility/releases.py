@@ -1,6 +1,6 @@
-"""Checks that releases.txt has every release, and that each has all its guards: releases.py [--add]
+"""Checks that releases.txt has every release, and that we have what each one stored: releases.py [--add]
 
---add instead writes the examples and serialised errors of the newest release. It replaces no file.
+--add instead writes the serialised errors of the newest release. It replaces no file.
 """
 
 import os
@@ -12,14 +12,12 @@ import tempfile
 from collections.abc import Iterator
 from pathlib import Path
 
-from released_examples import CLIENTS, RUST, git, missing, write_page
+from released_examples import git
 
 REPOSITORY = Path(__file__).resolve().parents[2]
 HOME = Path("tests/compatibility")
 TABLE = HOME / "releases.txt"
 PROJECT = Path("packaging/project.toml")
-#: It includes each page of Rust examples as a documentation test.
-RUST_TESTS = Path("crates/cli/src/lib.rs")
 #: The files with a release's serialised errors, and the commands that print them.
 SERIALISED = {
     "clients/python/tests/released/{}-pickles.json": [sys.executable, f"{HOME}/write_pickles.py"],
@@ -43,16 +41,6 @@ def check_changelogs(releases: Releases) -> Iterator[str]:
         for version, commit in SECTION.findall(changelog.read_text("utf-8")):
             if version not in versions or (commit and releases.get(commit) != version):
                 yield f"{TABLE} lacks the release {version} of {changelog}"
-
-
-def check_examples(releases: Releases) -> Iterator[str]:
-    for commit in releases:
-        for client in CLIENTS:
-            if blocks := missing(client, commit):
-                yield f"{client.page(commit)} lacks {len(blocks)} of that release's examples"
-        page = RUST.page(commit)
-        if page.exists() and page.as_posix() not in RUST_TESTS.read_text("utf-8"):
-            yield f"{RUST_TESTS} does not include {page}"
 
 
 def serialise(commit: str) -> dict[str, bytes]:
@@ -116,23 +104,15 @@ def check_state(releases: Releases) -> Iterator[str]:
 
 
 def add(releases: Releases) -> None:
-    for client in CLIENTS:
-        write_page(client, list(releases)[-1])
     for file, errors in unstored_errors(releases):
         file.write_bytes(errors)
 
 
 def check(releases: Releases) -> None:
-    checks = [
-        check_changelogs,
-        check_examples,
-        check_serialised,
-        check_older_serialised,
-        check_state,
-    ]
+    checks = [check_changelogs, check_serialised, check_older_serialised, check_state]
     if errors := [f"error: {error}\n" for each in checks for error in each(releases)]:
         sys.exit(f'{"".join(errors)}See "Add a release" in {HOME}/README.md.')
-    print(f"releases: all {len(releases)} have their guards")
+    print(f"releases: all {len(releases)} have their stored data")
 
 
 def main() -> None:

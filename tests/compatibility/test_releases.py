@@ -9,8 +9,8 @@ from pathlib import Path
 from unittest.mock import patch
 
 import releases
-from released_examples import RUST, git, write_page
-from releases import HOME, PROJECT, RUST_TESTS, SERIALISED
+from released_examples import git
+from releases import HOME, PROJECT, SERIALISED
 
 
 def write(path: str | Path, text: str = "") -> None:
@@ -19,19 +19,17 @@ def write(path: str | Path, text: str = "") -> None:
 
 
 def write_state(commit: str, cases: list[str]) -> None:
-    (HOME / "state").mkdir(exist_ok=True)
+    (HOME / "state").mkdir(parents=True, exist_ok=True)
     with tarfile.open(HOME / "state" / f"{commit}.tar.gz", "w:gz") as archive:
         for case in cases:
             archive.addfile(tarfile.TarInfo(f"{case}/fixture.json"))
 
 
-def release(readme: str) -> str:
-    """Makes a release with all its guards. A tree serves as its commit."""
-    write(f"{RUST.home}/README.md", readme)
+def release(version: str) -> str:
+    """Makes a release with all its stored data. A tree serves as its commit."""
+    write(PROJECT, f'version = "{version}"\n')
     git("add", ".")
     commit = git("write-tree")[:7]
-    write_page(RUST, commit)
-    write(RUST_TESTS, " ".join(map(str, Path(RUST.pages).iterdir())))
     for pattern in SERIALISED:
         write(pattern.format(commit), commit)
     write_state(commit, ["single-stopped", "cluster-killed"])
@@ -45,9 +43,8 @@ class ReleasesTest(unittest.TestCase):
         self.addCleanup(os.chdir, Path.cwd())
         os.chdir(work)
         git("init", "--quiet")
-        Path(RUST.pages).mkdir(parents=True)
-        self.old = release("```rust\nold()\n```\n")
-        self.new = release("```rust\nold()\n```\n<!-- run: a: b -->\n```sh\nnew()\n```\n")
+        self.old = release("1.0.0")
+        self.new = release("1.0.1")
         self.table = {self.old: "1.0.0", self.new: "1.0.1"}
         self.errors = dict.fromkeys(SERIALISED, b"errors")
         self.enterContext(patch.object(releases, "serialise", return_value=self.errors))
@@ -59,22 +56,6 @@ class ReleasesTest(unittest.TestCase):
 
     def expect(self, error: str) -> None:
         self.assertRaisesRegex(SystemExit, error, self.check)
-
-    def test_an_example_is_stored_once(self) -> None:
-        self.check()
-        self.assertNotIn("old()", RUST.page(self.new).read_text())
-        self.assertFalse(RUST.page(release("Other words.\n```rust\nold()\n```\n")).exists())
-
-    def test_a_changed_or_missing_example(self) -> None:
-        page = RUST.page(self.new)
-        write(page, page.read_text().replace("new()", "newer()"))
-        self.expect(f"{page} lacks 1 ")
-        page.unlink()
-        self.expect(f"{page} lacks 1 ")
-
-    def test_a_page_that_is_not_compiled(self) -> None:
-        write(RUST_TESTS, str(RUST.page(self.old)))
-        self.expect(f"does not include {RUST.page(self.new)}")
 
     def test_missing_serialised_errors(self) -> None:
         for pattern in SERIALISED:

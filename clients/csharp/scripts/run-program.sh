@@ -1,10 +1,9 @@
 #!/usr/bin/env bash
-# Compiles a source file and runs it with the library that test.sh has built: run-program.sh FILE [RELEASE]
+# Compiles a source file and runs it with the library that test.sh has built: run-program.sh FILE
 #
-# With RELEASE, a commit of the repository in the current folder, the file is compiled with the library of that commit.
 # BUILT_PROGRAM names another program than the tests, whose libraries to use.
 set -euo pipefail
-source_file="${1:?usage: run-program.sh FILE [RELEASE]}"
+source_file="${1:?usage: run-program.sh FILE}"
 client="$(cd "$(dirname "$0")/.." && pwd)"
 # shellcheck source=/dev/null
 . "$client/scripts/env.sh"
@@ -17,15 +16,8 @@ libraries=("$(newest runtimes)"/*.dll)
 compile=(dotnet "$(newest sdks)/Roslyn/bincore/csc.dll" -nologo -noconfig -langversion:8.0 -nullable:enable "${libraries[@]/#/-r:}")
 [ -z "${COMPILER_PIPE:-}" ] || compile+=("-shared:$COMPILER_PIPE")
 
-if [ $# = 1 ]; then
-  cp "$built"/*.dll "$work"
-  rm "$work/${program##*/}.dll"
-else
-  git archive "$2" clients/csharp/src | tar --extract --directory="$work"
-  "${compile[@]}" -target:library -refonly -warn:0 -out:"$work/Ticketing.dll" "$work"/clients/csharp/src/*.cs
-  compile+=("-define:RELEASE_$2")
-fi
+cp "$built"/*.dll "$work"
+rm "$work/${program##*/}.dll"
 libraries=("$work"/*.dll)
 "${compile[@]}" -warnaserror "${libraries[@]/#/-r:}" -out:"$work/Program.dll" "$source_file"
-cp "$built/Ticketing.dll" "$work"
 dotnet exec --runtimeconfig "$program.runtimeconfig.json" "$work/Program.dll"

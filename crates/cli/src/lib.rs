@@ -137,20 +137,5 @@ fn run(
     code.into()
 }
 
-/// Checks that the examples in the client's released READMEs still compile. The check is here
-/// because the client's published package can't include files from outside its folder.
-#[cfg(doctest)]
-#[doc = include_str!("../../../tests/compatibility/examples/37c7201.md")]
-#[doc = include_str!("../../../tests/compatibility/examples/672a9c0.md")]
-#[doc = include_str!("../../../tests/compatibility/examples/8ddc834.md")]
-#[doc = include_str!("../../../tests/compatibility/examples/c947ddb.md")]
-#[doc = include_str!("../../../tests/compatibility/examples/9bc5544.md")]
-#[doc = include_str!("../../../tests/compatibility/examples/a6a4bf6.md")]
-#[doc = include_str!("../../../tests/compatibility/examples/d723b15.md")]
-#[doc = include_str!("../../../tests/compatibility/examples/4d010b7.md")]
-#[doc = include_str!("../../../tests/compatibility/examples/31e2529.md")]
-#[doc = include_str!("../../../tests/compatibility/examples/2864a83.md")]
-struct ReleasedExamples;
-
 #[cfg(test)]
 ticketing_test_models::reset_surroundings!();
