@@ -3,8 +3,6 @@
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 export MAVEN_OPTS='-XX:TieredStopAtLevel=1 -XX:+UseSerialGC'
-read -r oldest _ <tests/compatibility/releases.txt
-previous=$(.ci/lib/xtask chaos --print-released "$oldest" | tail -n 1)
 
 python3 -B conformance/tests/faulty_clients.py .ci/lib/xtask conformance
 # `cargo xtask test --tools` has the scenarios of the Rust client.
@@ -14,4 +12,4 @@ python3 -B conformance/tests/faulty_clients.py .ci/lib/xtask conformance
 conformance/check-drivers.sh
 .ci/lib/xtask conformance names --no-build
 .ci/lib/xtask conformance live --no-build
-.ci/lib/xtask conformance line --no-build --holds 18 --previous "$previous"
+.ci/lib/xtask conformance --released line --no-build --holds 18

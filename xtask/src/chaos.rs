@@ -15,8 +15,7 @@ pub(crate) fn run(arguments: &Arguments) -> TaskResult {
     run_package("ticketing-chaos", &arguments.words.iter().map(String::as_str).collect::<Vec<_>>())
 }
 
-/// Returns the paths of the released servers, the oldest first. Builds them if need be.
-pub(crate) fn released_servers() -> Result<Vec<String>, String> {
-    let paths = read(package("ticketing-chaos").arg("--print-released"))?;
-    Ok(paths.lines().map(str::to_owned).collect())
+/// Returns the path of the last release's server. Builds it if need be.
+pub(crate) fn released_server() -> Result<String, String> {
+    Ok(read(package("ticketing-chaos").arg("--print-released"))?.trim_end().to_owned())
 }

@@ -1,13 +1,13 @@
 //! `cargo xtask conformance`: tests all clients.
 
 use crate::TaskResult;
-use crate::chaos::released_servers;
+use crate::chaos::released_server;
 use crate::process;
 
 #[derive(clap::Args)]
 #[command(disable_help_flag = true)]
 pub(crate) struct Arguments {
-    /// Build the servers of all releases, and pass each as `--previous`. It must come first.
+    /// Build the last release's server, and pass it as `--previous`. It must come first.
     #[arg(long)]
     released: bool,
     /// A command such as `line`, and options such as `--language NAME`; see `--help`.
@@ -18,9 +18,7 @@ pub(crate) struct Arguments {
 pub(crate) fn run(arguments: &Arguments) -> TaskResult {
     let mut options = arguments.options.clone();
     if arguments.released {
-        for server in released_servers()? {
-            options.extend(["--previous".to_owned(), server]);
-        }
+        options.extend(["--previous".to_owned(), released_server()?]);
     }
     run_with(&options.iter().map(String::as_str).collect::<Vec<_>>())
 }

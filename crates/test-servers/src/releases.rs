@@ -31,7 +31,7 @@ pub fn since(first: &'static str) -> impl Iterator<Item = &'static str> {
     all().skip(all().position(|commit| commit == first).expect("a release of the table"))
 }
 
-/// Returns the newest release.
+/// Returns the newest release, which is the one that programs are checked against.
 pub fn newest() -> &'static str {
     all().last().expect("a release")
 }
@@ -39,11 +39,6 @@ pub fn newest() -> &'static str {
 /// Whether a release has the cluster protocol and the log files of this version.
 pub fn has_durable_log(release: &str) -> bool {
     since(DURABLE_LOG).any(|commit| commit == release)
-}
-
-/// Whether a release's single server can be durable.
-pub fn has_durable_single(release: &str) -> bool {
-    since(DURABLE_SINGLE).any(|commit| commit == release)
 }
 
 /// Unpacks the files that a release has stored for one case, such as `single-stopped`. They are in

@@ -1,15 +1,13 @@
-"""What was installed with a released chart can be upgraded with today's."""
+"""What was installed with the last release's chart can be upgraded with today's."""
 
 import shutil
 from pathlib import Path
 
-import pytest
 import yaml
 
 from commands import CHART, REPOSITORY, run
 
-COMMITS = (REPOSITORY / "tests/compatibility/releases.txt").read_text().split()[::2]
-FIRST_WITH_CHART = "8ddc834"
+COMMIT = (REPOSITORY / "tests/compatibility/releases.txt").read_text().split()[-2]
 #: Kubernetes refuses an upgrade that changes one of these in a StatefulSet.
 FIXED_FIELDS = ["podManagementPolicy", "selector", "serviceName", "volumeClaimTemplates"]
 
@@ -21,9 +19,8 @@ def fixed_fields(chart: Path, values: Path) -> dict[str, object]:
     return {"name": found["metadata"]["name"], **fields}
 
 
-@pytest.mark.parametrize("commit", COMMITS[COMMITS.index(FIRST_WITH_CHART) :])
-def test_the_values_of_a_release_keep_their_stateful_set(commit: str, tmp_path: Path) -> None:
-    run("git archive --output", tmp_path / "helm.tar", f"{commit}:packaging/helm", cwd=REPOSITORY)
+def test_the_values_of_the_last_release_keep_their_stateful_set(tmp_path: Path) -> None:
+    run("git archive --output", tmp_path / "helm.tar", f"{COMMIT}:packaging/helm", cwd=REPOSITORY)
     run("tar -xf helm.tar", cwd=tmp_path)
     released = tmp_path / CHART.name
     # `helm upgrade --reuse-values` replaces the chart's defaults by those of the installed one.

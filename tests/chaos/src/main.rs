@@ -39,12 +39,10 @@ mod workload;
 
 use crate::clock::now;
 use clap::Parser;
-use clap::builder::PossibleValuesParser;
 use scenarios::Scenario;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::Duration;
-use ticketing_test_servers::releases;
 
 /// Tests real cluster processes that are killed, stopped, disconnected and replaced under load.
 #[derive(Parser)]
@@ -64,11 +62,9 @@ struct Arguments {
     /// Measure the `recovery` scenarios and `single-crash-kill` on etcd too.
     #[arg(long)]
     etcd: bool,
-    /// Test nothing, but print the path of a released commit's server, or those of all, one a line
-    /// and the oldest first. They are built if need be.
-    #[arg(long, value_name = "COMMIT", exclusive = true)]
-    #[arg(value_parser = PossibleValuesParser::new(releases::all()))]
-    print_released: Option<Option<String>>,
+    /// Test nothing, but print the path of the last release's server. It is built if need be.
+    #[arg(long, exclusive = true)]
+    print_released: bool,
     /// Run only the scenarios whose names contain this text, also those that `--short` omits.
     #[arg(default_value = "")]
     filter: String,
@@ -173,10 +169,7 @@ impl Plan {
 
 fn main() -> ExitCode {
     let arguments = Arguments::parse();
-    let result = match &arguments.print_released {
-        Some(commit) => released::print(commit.as_deref()),
-        None => run(&arguments),
-    };
+    let result = if arguments.print_released { released::print() } else { run(&arguments) };
     if let Err(message) = result {
         eprintln!("chaos: {message}");
         return ExitCode::FAILURE;

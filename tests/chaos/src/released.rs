@@ -14,11 +14,9 @@ const TOOLS_VARIABLE: &str = "CI_TOOLS";
 /// Replaces the profiles of a commit, which optimise some packages also in development.
 const CHEAP_PROFILE: &str = "[profile.dev]\ndebug = false\nincremental = false\nlto = 'off'\n";
 
-/// Prints the path of one commit's server, or those of all, in development builds.
-pub(super) fn print(only: Option<&str>) -> Result<(), String> {
-    for commit in releases::all().filter(|commit| only.is_none_or(|only| only == *commit)) {
-        println!("{}", server(commit, false)?.display());
-    }
+/// Prints the path of the last release's server, in a development build.
+pub(super) fn print() -> Result<(), String> {
+    println!("{}", server(releases::newest(), false)?.display());
     Ok(())
 }
 

@@ -87,7 +87,7 @@ impl Queue {
         Ok(())
     }
 
-    pub(super) fn take_turn(
+    fn take_turn(
         &self,
         client: &Client,
         mut call: Pending,

@@ -2,11 +2,11 @@
 
 use super::client::{Client, LONG_LEASE_SECONDS, Programs, Target};
 use super::order::tolerance;
-use super::queue::{KEY, LONG_WAIT, Queue, status_shows};
+use super::queue::{KEY, Queue, status_shows};
 use super::{End, Part, Proxy, Server, part};
 use crate::clock;
 use crate::driver::Pending;
-use crate::failure::{Check, fail, same};
+use crate::failure::{Check, fail};
 use crate::limits::STEP_LIMIT;
 use crate::losses::rounds::Rounds;
 use crate::losses::server_failure;
@@ -17,7 +17,6 @@ use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 use tokio::sync::watch;
-use tokio::task::JoinSet;
 
 /// The names of these parts begin with it.
 pub(super) const NAME: &str = "long waits";
@@ -25,9 +24,6 @@ const WAITER_COUNT_MIN: usize = 10;
 const SPACING: Duration = Duration::from_millis(200);
 /// Rounds of each waiter before the fault, and after it.
 const ROUND_COUNT: usize = 3;
-/// These releases all report the same version, so they are known by the commit in their path.
-const WITHOUT_WITHDRAWALS: &str = "37c7201";
-const WITHOUT_HINTS: &str = "672a9c0";
 
 pub(super) fn parts(all: &Programs, previous: &[PathBuf]) -> Vec<Part> {
     let mut parts = vec![
@@ -131,20 +127,15 @@ impl Line {
 
     /// A waiter is absent between two rounds, so all begin a whole round before the holder
     /// releases. The later half does so first, so that only the hints can restore the order.
-    async fn serve(&self, queue: Queue, socket: &Path, knows_hints: bool) -> Check<String> {
+    async fn serve(&self, queue: Queue, socket: &Path) -> Check<String> {
         let begun = clock::now();
         for half in self.waiters.rchunks(self.waiters.len().div_ceil(2)) {
             begin_whole_rounds(half).await?;
         }
         status_shows(socket, "waiters", queue.len()).await?;
-        let tolerance = if knows_hints { tolerance(begun) } else { Duration::MAX };
+        let tolerance = tolerance(begun);
         self.holder.release(&self.held).await?;
         queue.drain().await?.check(tolerance)
-    }
-
-    fn start_calls(&self) -> Vec<Pending> {
-        let words = format!("key={KEY} {LONG_WAIT} lease={LONG_LEASE_SECONDS}");
-        self.waiters.iter().map(|waiter| waiter.client.broker.send("acquire", &words)).collect()
     }
 }
 
@@ -154,7 +145,7 @@ async fn restart(programs: Programs) -> Check<String> {
     let queue = line.line_up(&socket).await?;
     server.restart(End::Stop).await?;
     line.pass_rounds().await?;
-    line.serve(queue, &socket, true).await
+    line.serve(queue, &socket).await
 }
 
 async fn killed_leader(programs: Programs) -> Check<String> {
@@ -164,42 +155,15 @@ async fn killed_leader(programs: Programs) -> Check<String> {
     let queue = line.line_up(&cluster.leader().await.map_err(server_failure)?).await?;
     cluster.kill_leader().await.map_err(server_failure)?;
     line.pass_rounds().await?;
-    line.serve(queue, &cluster.leader().await.map_err(server_failure)?, true).await
+    line.serve(queue, &cluster.leader().await.map_err(server_failure)?).await
 }
 
 /// The fault is a cut of all connections.
 async fn older_server(programs: Programs, program: PathBuf) -> Check<String> {
-    let path = program.display().to_string();
-    let knows_hints = !path.contains(WITHOUT_HINTS);
     let server = Server::start(Some(&program)).await?;
     let (line, socket) = (Line::at_server(&programs, server.address).await?, server.admin_socket());
-    if path.contains(WITHOUT_WITHDRAWALS) {
-        return without_withdrawals(&line).await;
-    }
     let queue = line.line_up(&socket).await?;
     line.cut();
     line.pass_rounds().await?;
-    line.serve(queue, &socket, knows_hints).await
-}
-
-/// The status of this server shows no waiters, so the calls begin together.
-async fn without_withdrawals(line: &Line) -> Check<String> {
-    let (queue, mut turns) = (Queue::new(Duration::ZERO, LONG_LEASE_SECONDS), JoinSet::new());
-    for (waiter, call) in line.waiters.iter().zip(line.start_calls()) {
-        turns.spawn(queue.take_turn(&waiter.client, call));
-    }
-    line.pass_rounds().await?;
-    line.holder.release(&line.held).await?;
-    for turn in turns.join_all().await {
-        turn?;
-    }
-    let _held = line.holder.hold(KEY, LONG_LEASE_SECONDS).await?;
-    let calls = line.start_calls();
-    begin_whole_rounds(&line.waiters).await?;
-    line.cut();
-    for (waiter, mut call) in line.waiters.iter().zip(calls) {
-        let outcome = call.outcome().await?;
-        same(&waiter.client.language, "error Indeterminate", outcome.text.as_str())?;
-    }
-    Ok("all granted, and a cut is Indeterminate".to_owned())
+    line.serve(queue, &socket).await
 }

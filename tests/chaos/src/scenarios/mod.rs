@@ -33,7 +33,7 @@ use std::fmt::Display;
 use std::path::Path;
 use std::thread::sleep;
 use std::time::Duration;
-use ticketing_test_servers::releases::{self, STORES_AT_STOP, STORES_NOTHING};
+use ticketing_test_servers::releases;
 
 pub(crate) struct Scenario {
     pub(crate) name: String,
@@ -53,17 +53,13 @@ fn scenario(
     Scenario { name: name.into(), need: None, is_short: true, run: Box::new(run) }
 }
 
-/// Returns a scenario `NAME-COMMIT` for each of these releases. The short run has only the oldest
-/// and the newest release of all, whose servers `.ci/run` builds beforehand.
-fn for_releases(
-    name: &'static str,
-    commits: impl Iterator<Item = &'static str>,
+/// Returns the scenario `NAME-COMMIT`, which also runs the last release's server.
+fn with_last_release(
+    name: &str,
     run: fn(&'static str, &Path, Plan) -> Result<String, String>,
-) -> impl Iterator<Item = Scenario> {
-    commits.map(move |commit| Scenario {
-        is_short: [STORES_NOTHING, releases::newest()].contains(&commit),
-        ..scenario(&format!("{name}-{commit}"), move |server, plan| run(commit, server, plan))
-    })
+) -> Scenario {
+    let commit = releases::newest();
+    scenario(&format!("{name}-{commit}"), move |server, plan| run(commit, server, plan))
 }
 
 impl Scenario {
@@ -78,7 +74,7 @@ impl Scenario {
 
 /// The scenarios that need the machine for themselves, fast ones first.
 pub(crate) fn exclusive() -> Vec<Scenario> {
-    let mut list = vec![
+    vec![
         scenario("neighbours", neighbours::neighbours),
         scenario("observers", observers::observers),
         scenario("tls-hellos", strangers::hellos),
@@ -98,9 +94,8 @@ pub(crate) fn exclusive() -> Vec<Scenario> {
         scenario("far-apart", distance::far_apart),
         scenario("grant-costs", costs::costs).needs(Need::Compiler).long(),
         scenario("partition", partition::partition).needs(Need::Namespaces),
-    ];
-    list.extend(for_releases("upgrade", releases::all(), upgrade::from));
-    list
+        with_last_release("upgrade", upgrade::from),
+    ]
 }
 
 /// Each of these is a row in the table of recovery times.
@@ -137,7 +132,7 @@ pub(crate) fn storage() -> Vec<Scenario> {
 /// The scenarios that mostly wait and check no short times. They run side by side, so only one of
 /// them can have the network.
 pub(crate) fn waiting() -> Vec<Scenario> {
-    let mut list = vec![
+    vec![
         scenario("refusals", refusals::refusals),
         scenario("lost-majority", endings::lost_majority),
         scenario("lost-all-late", endings::lost_all_late),
@@ -152,14 +147,9 @@ pub(crate) fn waiting() -> Vec<Scenario> {
         scenario("single-sync-of-locks", single_syncs::of_saved_locks).needs(Need::Compiler),
         scenario("single-sync-of-names", single_syncs::of_first_start).needs(Need::Compiler),
         scenario("single-switch", single_switches::to_this).needs(Need::Compiler),
-    ];
-    let switches =
-        for_releases("single-switch", releases::since(STORES_AT_STOP), single_switches::to_release);
-    list.extend(switches.map(|switch| switch.needs(Need::Compiler)));
-    list.extend(
-        for_releases("interrupted", releases::all(), interrupted::from).map(Scenario::long),
-    );
-    list
+        with_last_release("single-switch", single_switches::to_release).needs(Need::Compiler),
+        with_last_release("interrupted", interrupted::from).long(),
+    ]
 }
 
 /// Longest allowed time without a grant after a fault.

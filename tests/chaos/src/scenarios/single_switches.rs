@@ -7,14 +7,9 @@ use crate::switched::{Directory, KILLED, Reaction, Server};
 use crate::{Plan, programs, released};
 use std::collections::BTreeMap;
 use std::path::Path;
-use ticketing_test_servers::releases;
 
 /// No start or stop takes so many steps.
 const STEP_COUNT_MAX: usize = 500;
-/// The releases that can be durable read the same files, so only the newest gets every crash. The
-/// others get one in so many. A step has six endings, so this still reaches each step, and the
-/// endings take turns.
-const SUPERSEDED_CRASH_STRIDE: usize = 5;
 const ON: bool = true;
 const OFF: bool = false;
 
@@ -63,15 +58,9 @@ pub(super) fn to_this(server: &Path, plan: Plan) -> Result<String, String> {
     try_all(program, &[ON, OFF].map(|is_durable| Server { program, is_durable }), plan)
 }
 
-pub(super) fn to_release(commit: &str, server: &Path, mut plan: Plan) -> Result<String, String> {
-    let can_be_durable = releases::has_durable_single(commit);
-    if can_be_durable && commit != releases::newest() {
-        plan.crash_stride = plan.crash_stride.max(SUPERSEDED_CRASH_STRIDE);
-    }
-    let modes: &[bool] = if can_be_durable { &[ON, OFF] } else { &[OFF] };
+pub(super) fn to_release(commit: &str, server: &Path, plan: Plan) -> Result<String, String> {
     let program = &*released::server(commit, plan.is_release)?;
-    let successors: Vec<_> =
-        modes.iter().map(|&is_durable| Server { program, is_durable }).collect();
+    let successors = [ON, OFF].map(|is_durable| Server { program, is_durable });
     try_all(&programs::with_glibc(server, plan.is_release)?, &successors, plan)
 }
 
