@@ -16,7 +16,7 @@ give() {
   grep --quiet "^$1 = " packaging/project.toml
   sed --in-place "s|^$1 = .*|$1 = \"$2\"|" packaging/project.toml
 }
-give version 0.1.999
+give version 0.999.0
 # Go has rules of its own for this host.
 give repository https://github.com/Other-Owner/locks
 give files https://github.com/Other-Owner/locks/blob/main

@@ -42,7 +42,7 @@ install(FILES include/ticketing/testing.hpp include/ticketing/ticketing.hpp DEST
 install(EXPORT ticketing-cpp NAMESPACE ticketing:: DESTINATION ${CMAKE_INSTALL_LIBDIR}/cmake/ticketing-cpp)
 configure_package_config_file(cmake/ticketing-cpp-config.cmake.in ticketing-cpp-config.cmake
   INSTALL_DESTINATION ${CMAKE_INSTALL_LIBDIR}/cmake/ticketing-cpp)
-write_basic_package_version_file(ticketing-cpp-config-version.cmake COMPATIBILITY SameMinorVersion)
+write_basic_package_version_file(ticketing-cpp-config-version.cmake COMPATIBILITY SameMajorVersion)
 install(FILES
   ${CMAKE_CURRENT_BINARY_DIR}/ticketing-cpp-config.cmake ${CMAKE_CURRENT_BINARY_DIR}/ticketing-cpp-config-version.cmake
   DESTINATION ${CMAKE_INSTALL_LIBDIR}/cmake/ticketing-cpp)
