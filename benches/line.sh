@@ -38,6 +38,8 @@ if [ "$system" = ticketing ]; then
     set -a
     eval "$(ticketing-server cluster new --slots "$addresses" | sed 's/^# fingerprint=/TICKETING_FINGERPRINT=/')"
     set +a
+  else
+    ticketing-server init --state-dir state0 >/dev/null
   fi
   start() {
     local slot=()

@@ -30,13 +30,14 @@ const LOG_SHOWN_BYTES: usize = 2_000;
 pub(crate) struct Spec {
     pub(crate) program: PathBuf,
     pub(crate) arguments: Vec<OsString>,
-    /// The environment, except for `PATH`.
+    /// The environment, except for `PATH` and `TMPDIR`.
     pub(crate) variables: Vec<(&'static str, String)>,
     /// The address that the server will listen on.
     pub(crate) address: SocketAddr,
     /// The cores that it may use.
     pub(crate) cores: Vec<usize>,
-    /// The working directory. It is removed at the end.
+    /// The working directory and `TMPDIR`, so it holds Ticketing's default state directory. It is
+    /// removed at the end.
     pub(crate) home: TempDir,
 }
 
@@ -63,7 +64,7 @@ impl Process {
         let mut command = Command::new(&spec.program);
         command.args(&spec.arguments).env_clear().envs(spec.variables);
         command.envs(std::env::var_os("PATH").map(|path| ("PATH", path)));
-        command.current_dir(spec.home.path()).stdin(Stdio::null());
+        command.current_dir(spec.home.path()).env("TMPDIR", spec.home.path()).stdin(Stdio::null());
         command.stdout(log.try_clone()?).stderr(log);
         // SAFETY: the closure runs between fork and exec. It makes two system calls on existing
         // values, takes no lock and does not allocate.

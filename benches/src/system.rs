@@ -155,6 +155,8 @@ fn ticketing_variables(address: SocketAddr, tuning: Tuning<'_>) -> Vec<(&'static
     variables.extend(tuning.token.map(|token| ("TICKETING_TOKEN", token.to_owned())));
     variables.extend(tuning.is_durable.then(|| ("TICKETING_DURABLE", "true".to_owned())));
     let state = tuning.state.or(tuning.is_durable.then_some(Path::new("state")));
+    // Unlike `init`, this also works with the last release as the baseline.
+    variables.extend(state.map(|_| ("TICKETING_ON_MISSING_STATE", "grant".to_owned())));
     let paths = [
         ("TICKETING_STATE_DIR", state.map(Path::to_owned)),
         ("TICKETING_TLS_CERT", tuning.certificate.map(Certificate::chain)),
@@ -238,14 +240,14 @@ mod tests {
     }
 
     #[test]
-    fn only_durable_servers_write_to_the_disk() {
+    fn only_durable_servers_get_settings_for_the_disk() {
         let address = ([127, 0, 0, 1], 10).into();
         for (is_durable, log) in [(false, "no"), (true, "yes")] {
             let tuning = Tuning { is_durable, ..Tuning::default() };
             let expected = words(&["--appendonly", log, "--appendfsync", "always"]);
             assert!(redis_arguments(address, tuning).ends_with(&expected));
             let variables = ticketing_variables(address, tuning);
-            for name in ["TICKETING_DURABLE", "TICKETING_STATE_DIR"] {
+            for name in ["TICKETING_DURABLE", "TICKETING_ON_MISSING_STATE", "TICKETING_STATE_DIR"] {
                 assert_eq!(variables.iter().any(|(set, _)| *set == name), is_durable, "{name}");
             }
         }

@@ -45,6 +45,7 @@ def start_cluster(processes, program):
             "TICKETING_SLOT": str(slot),
             "TICKETING_LISTEN": addresses[slot],
             "TICKETING_ADMIN_SOCKET": admin_socket(processes, name),
+            "TMPDIR": str(processes.directory),  # A node without a state directory leaves a file.
         }
         processes.start(name, program, **identity, **own)
     for name in NODES:

@@ -256,6 +256,7 @@ def single(programs: Programs) -> Iterator[str]:
     client = {"TICKETING_ADDRESSES": listen, "TICKETING_TLS": "insecure", "TICKETING_TOKEN": TOKEN}
     unknown = server | {"TICKETING_UNKNOWN": "1"}
     lock, status = f"{CLIENT} lock other --wait 5s --", f"{SERVER} status"
+    programs.run(f"{SERVER} init", server)
     with programs.start(SERVER, server) as process:
         yield from start_line(f"{SERVER}, single", process)
         programs.wait_for("^ready true", status, server)

@@ -101,12 +101,14 @@ class Serving(Case):
 
     def test_a_second_server_cannot_take_the_address_but_a_successor_can(self) -> None:
         server, (address, *_) = self.serve()
-        self.assertIn("is already running there", run(SERVER, "--listen", address).stderr)
+        successor = (SERVER, "--listen", address, "--on-missing-state", "grant")
+        home = str(self.folder)
+        self.assertIn("is already running there", run(*successor, TMPDIR=home).stderr)
         with ticketing.Broker(address) as broker:
             before = broker.acquire("seat", wait=30, lease=60)
             server.kill()
             server.wait()
-            self.assertIn(address, self.first_line(self.start(SERVER, "--listen", address)))
+            self.assertIn(address, self.first_line(self.start(*successor, TMPDIR=home)))
             with broker.acquire("seat", wait=30, lease=60) as after:
                 self.assertGreater(after.token, before.token)
 
@@ -196,7 +198,9 @@ class Unix(Case):
 
     def test_a_lock_survives_a_restart(self) -> None:
         admin = ("--admin-socket", str(self.folder / "admin"))
-        flags = ("--state-dir", str(self.folder / "state"), *admin)
+        state = ("--state-dir", str(self.folder / "state"))
+        flags = (*state, *admin)
+        self.assertEqual(run(SERVER, "init", *state).returncode, 0)
         server, (address, *_) = self.serve(*flags)
         with ticketing.Broker(address) as broker:
             ticket = broker.acquire("seat", wait=30, lease=250)

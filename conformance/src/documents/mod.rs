@@ -26,7 +26,6 @@ const VARIABLES: &[&str] = &[
     "LANG",
     "RUSTUP_HOME",
     "RUSTUP_TOOLCHAIN",
-    "TMPDIR",
     "USER",
 ];
 
@@ -140,6 +139,8 @@ impl Reader<'_> {
         let path = std::env::var("PATH").unwrap_or_default();
         let own = [
             ("PATH", format!("{}:{path}", directory.display())),
+            // A server without a state directory keeps its locks there.
+            ("TMPDIR", directory.display().to_string()),
             ("REPOSITORY", self.root.display().to_string()),
             ("CARGO_NET_OFFLINE", "true".to_owned()),
             ("CARGO_TERM_QUIET", "true".to_owned()),

@@ -8,6 +8,7 @@ use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::time::Duration;
+use tempfile::TempDir;
 use ticketing_test_servers::Process;
 use tokio::sync::OnceCell;
 
@@ -17,11 +18,13 @@ const STOP_LIMIT: Duration = Duration::from_secs(10);
 const SERVER_VARIABLE: &str = "CONFORMANCE_SERVER";
 const ANY_PORT: &str = "127.0.0.1:0";
 
-/// A running server. It is killed when dropped.
+/// A running server. It is killed when dropped. Without `--state-dir`, it starts with no locks.
 pub struct ServerProcess {
     /// The address that the server listens on.
     pub address: SocketAddr,
     process: Process,
+    /// The server's `TMPDIR`, which holds its default admin socket.
+    home: TempDir,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -96,13 +99,16 @@ impl ServerProcess {
     async fn run(mut command: Command, address: &str, arguments: &[&str]) -> Result<Self, String> {
         command.args(["--listen", address, "--log", "warn"]).args(arguments);
         remove_settings(&mut command);
+        let home = TempDir::new().map_err(|error| format!("a temporary directory: {error}"))?;
+        command.env("TMPDIR", home.path()).env("TICKETING_ON_MISSING_STATE", "grant");
+
         let start = blocking(move || Process::start(command.stdin(Stdio::null())));
         let process = tokio::time::timeout(STEP_LIMIT, start)
             .await
             .map_err(|_| format!("the server printed no start line within {STEP_LIMIT:?}"))??;
         let address = process.addresses().first().copied();
         let address = address.ok_or_else(|| format!("no address in `{}`", process.line))?;
-        Ok(Self { address, process })
+        Ok(Self { address, process, home })
     }
 
     /// Stops the server with SIGTERM and checks that it exits with status 0 in time.
@@ -121,7 +127,7 @@ impl ServerProcess {
     pub async fn force_release(&self, key: &str, token: u64) -> Result<(), String> {
         let mut command = Command::new(server_binary(Profile::Debug).await?);
         command.args(["release", key, "--token", &token.to_string()]);
-        command.args(["--listen", &self.address.to_string()]);
+        command.args(["--listen", &self.address.to_string()]).env("TMPDIR", self.home.path());
         remove_settings(&mut command);
 
         let output = blocking(move || command.output().map_err(|error| error.to_string())).await?;
@@ -152,6 +158,6 @@ fn is_server_setting(name: &OsStr) -> bool {
 
 /// In memory if possible, so that the disk accesses of other programs do not count. On a busy disk,
 /// one write can take seconds.
-pub(crate) fn fast_directory() -> std::io::Result<tempfile::TempDir> {
+pub(crate) fn fast_directory() -> std::io::Result<TempDir> {
     tempfile::tempdir_in("/dev/shm").or_else(|_| tempfile::tempdir())
 }

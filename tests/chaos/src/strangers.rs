@@ -67,6 +67,7 @@ impl Server {
             command
                 .env_clear()
                 .env("TICKETING_LISTEN", self.address.to_string())
+                .env("TICKETING_ON_MISSING_STATE", "grant")
                 .env("TICKETING_TOKEN", TOKEN)
                 .env("TICKETING_TLS_CERT", self.certificate())
                 .env("TICKETING_TLS_KEY", self.home.join("key.pem"))

@@ -49,13 +49,15 @@ pub(crate) struct Directory {
     granted: Granted,
     backed_up: Granted,
     key_count: usize,
+    /// Whether a server may start without the record of an earlier run.
+    pub(crate) may_be_new: bool,
 }
 
 impl Directory {
     pub(crate) fn new(server: &Path, plan: Plan) -> Result<Self, String> {
         let cluster = Cluster::on_disks(server, 1, plan)?;
         let (granted, backed_up) = Default::default();
-        Ok(Self { cluster, granted, backed_up, key_count: 0 })
+        Ok(Self { cluster, granted, backed_up, key_count: 0, may_be_new: false })
     }
 
     /// Replaces everything by the first files.
@@ -103,7 +105,8 @@ impl Directory {
     pub(crate) fn run(&mut self, server: Server<'_>, lease: u8) -> Result<Reaction, String> {
         self.cluster.use_server(server.program);
         let setting = server.is_durable.then(|| ("TICKETING_DURABLE", "true".to_owned()));
-        self.cluster.variables = Vec::from_iter(setting);
+        let grant = self.may_be_new.then(|| ("TICKETING_ON_MISSING_STATE", "grant".to_owned()));
+        self.cluster.variables = setting.into_iter().chain(grant).collect();
         match self.cluster.start(0) {
             Ok(()) => {}
             Err(_) if !server.is_durable && self.has_log() => return Ok(Reaction::Refuses),

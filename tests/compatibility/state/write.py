@@ -145,6 +145,7 @@ def run(server: str, case: Case, home: Path) -> dict[str, Any]:
             variables |= {
                 "TICKETING_LISTEN": address,
                 "TICKETING_LONG_HOLDS": "true",
+                "TICKETING_ON_MISSING_STATE": "grant",
                 "TICKETING_STATE_DIR": str(home / str(slot)),
                 "TICKETING_ADMIN_SOCKET": str(home / f"{slot}.admin"),
             }

@@ -72,12 +72,14 @@ fn measure(
     mut crash: impl FnMut(&mut Ticketing, usize) -> Result<(), String>,
 ) -> Result<String, String> {
     let on = |name| (name, "true".to_owned());
-    cluster.variables = vec![on("TICKETING_DURABLE"), on("TICKETING_LONG_HOLDS")];
+    let grant = ("TICKETING_ON_MISSING_STATE", "grant".to_owned());
+    cluster.variables = vec![on("TICKETING_DURABLE"), on("TICKETING_LONG_HOLDS"), grant];
     let mut subject = Ticketing::under_load(cluster)?;
     let hold = subject.cluster.acquire(HOLD_KEY, HOLD_LEASE_SECONDS)?;
     renew(&subject.cluster, hold)?;
-    // Later processes renew it only if they know that it is a long hold.
-    subject.cluster.variables.pop();
+    // Later processes renew it only if they know that it is a long hold, and start only if they
+    // find the record of an earlier run.
+    subject.cluster.variables = vec![on("TICKETING_DURABLE")];
     let (mut gaps, mut lock_count) = (Vec::new(), 0);
     for round in 0..round_count(plan) {
         let recovered = recover(&mut subject, round, hold, &mut crash);

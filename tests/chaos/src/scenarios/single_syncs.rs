@@ -53,6 +53,7 @@ pub(super) fn of_first_start(server: &Path, plan: Plan) -> Result<String, String
     for step in 1..=STEP_COUNT_MAX {
         directory.begin()?;
         directory.storage().empty()?;
+        directory.may_be_new = true;
         directory.storage().kill_after(Some(step))?;
         if directory.run(plain, 1).is_ok() && directory.log().contains(KILLED) {
             return Ok(format!("{} interrupted first starts, no second holder", step - 1));
@@ -61,6 +62,7 @@ pub(super) fn of_first_start(server: &Path, plan: Plan) -> Result<String, String
 
         directory.storage().kill_after(None)?;
         serve(&mut directory, plain)?;
+        directory.may_be_new = false;
         directory.kill();
         directory.storage().cut_power()?;
         directory.run(plain, LEASE_SECONDS).map_err(|error| format!("step {step}: {error}"))?;
