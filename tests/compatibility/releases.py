@@ -1,4 +1,4 @@
-"""Checks that releases.txt has every release, and that we have what each one stored: releases.py [--add]
+"""Checks that releases.txt has every release, and each its stored data: releases.py [--add]
 
 --add instead writes the serialised errors of the newest release. It replaces no file.
 """

@@ -14,7 +14,7 @@ use tokio::task::JoinSet;
 
 pub(super) const KEY: &str = "6c696e65";
 const WAIT: &str = "wait_ms=120000";
-pub(super) const LONG_WAIT: &str = "wait_ms=0 wait_max_ms=3600000";
+const LONG_WAIT: &str = "wait_ms=0 wait_max_ms=3600000";
 const POLL: Duration = Duration::from_millis(5);
 
 /// Each waiter releases the lock by itself.
