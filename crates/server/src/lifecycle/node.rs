@@ -69,10 +69,7 @@ pub(super) fn guard_bootstrap(
     if needs_file && let Some(warning) = describe_unusable(&file) {
         warn!(target: log_targets::NODE_DISK, "{warning}");
         node.assume_old_leases();
-        return None;
-    }
-
-    if file.exists() {
+    } else if file.exists() {
         node.assume_old_leases();
     }
     needs_file.then_some(file)

@@ -80,7 +80,7 @@ pub enum End {
 pub(super) struct Stopping {
     limits: StopLimits,
     disk: Option<AnyDisk>,
-    /// Whether this is a single server whose next start will treat all keys as free.
+    /// Whether this is a single server whose next start may treat all keys as free.
     forgets_locks: bool,
 }
 

@@ -27,7 +27,7 @@ pub(super) struct SingleServer {
     pub(super) shared: Arc<Shared>,
     /// `None` without a state directory.
     pub(super) disk: Option<Disk>,
-    /// Whether the next start with the same settings will treat all keys as free.
+    /// Whether the next start with the same settings may treat all keys as free.
     pub(super) forgets_locks: bool,
 }
 
@@ -48,7 +48,9 @@ pub(super) fn single_server(settings: &Settings, clock: Clock) -> Result<SingleS
     match (start_with(settings, &choice, clock), choice.default_directory()) {
         (Err(StartError::State(StateError::Io(_, error))), Some(directory)) => {
             warn!(target: log_targets::SINGLE_START, "{}", describe_unusable(directory, &error));
-            start_with(settings, &StateChoice::WAIT, clock)
+            // The next start may find the directory usable, and take it for a first start.
+            let started = start_with(settings, &StateChoice::WAIT, clock)?;
+            Ok(SingleServer { forgets_locks: true, ..started })
         }
         (Err(StartError::State(error)), Some(_)) => Err(StartError::DefaultState(error)),
         (started, _) => started,

@@ -14,7 +14,13 @@ use std::path::{Path, PathBuf};
 /// The path of the file `name` in the default place.
 pub(crate) fn file(name: &str) -> PathBuf {
     let user = user_id().map(|id| format!("-{id}")).unwrap_or_default();
-    std::env::temp_dir().join(format!("ticketing{user}")).join(name)
+    temporary_directory().join(format!("ticketing{user}")).join(name)
+}
+
+/// An empty `TMPDIR` counts as unset. Otherwise the place would depend on the working directory.
+fn temporary_directory() -> PathBuf {
+    let directory = std::env::temp_dir();
+    if directory.as_os_str().is_empty() { "/tmp".into() } else { directory }
 }
 
 /// The name under which a server with these settings keeps its files in the default place. `None`
@@ -58,7 +64,7 @@ pub(crate) fn check(path: &Path) -> io::Result<()> {
 /// If the directory isn't private, or can't be created or written.
 pub(crate) fn check_usable(path: &Path) -> io::Result<()> {
     match check(path) {
-        Err(error) if error.kind() == ErrorKind::NotFound => check_writable(&std::env::temp_dir()),
+        Err(error) if error.kind() == ErrorKind::NotFound => check_writable(&temporary_directory()),
         checked => checked.and_then(|()| check_writable(path.parent().unwrap_or(path))),
     }
 }

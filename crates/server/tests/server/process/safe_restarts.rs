@@ -338,9 +338,20 @@ fn a_default_directory_that_is_in_use_stops_the_start() {
     for arguments in [&[][..], &["check"]] {
         let ended = site.run(arguments);
         assert_eq!(ended.status.code(), Some(1));
-        assert_steps(&ended.errors, &["the default state directory", "in use", "stop that server"]);
+        assert_steps(&ended.errors, &["the default state directory", "in use", "try again"]);
         assert!(!ended.errors.contains("TICKETING_"), "{}", ended.errors);
     }
+}
+
+#[test]
+fn an_empty_tmpdir_counts_as_unset() {
+    let site = Site::new(false, Storage::None);
+    fs::write(site.default_place(), "not a directory").expect("ours");
+
+    let mut check = site.command(&["check"]);
+    check.env("TMPDIR", "").current_dir(site.path("tmp"));
+    let errors = end(check).errors;
+    assert!(!errors.contains("directory ticketing-"), "it used the working directory: {errors}");
 }
 
 #[test]

@@ -112,6 +112,22 @@ fn a_node_that_could_not_leave_its_file_makes_every_bootstrap_wait() {
 }
 
 #[test]
+fn a_node_leaves_its_file_if_the_place_has_become_usable() {
+    let mut cluster = Cluster::new();
+    start_all(&mut cluster, false);
+    (0..NODE_COUNT).for_each(|slot| drop(cluster.ready(slot)));
+
+    let temporary = temporary_directory(&cluster, 0);
+    fs::remove_dir(&temporary).expect("empty");
+    cluster.start(0, &[("TMPDIR", temporary.to_str().expect("text"))]);
+    cluster.ready(0);
+    fs::create_dir(&temporary).expect("ours");
+
+    cluster.leader().1.take(1, "k", 250);
+    eventually("it has seen the grant", || file_count(&cluster, 0) == 1);
+}
+
+#[test]
 fn nodes_with_directories_leave_no_file() {
     let mut cluster = Cluster::new();
     start_all(&mut cluster, true);
