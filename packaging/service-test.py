@@ -99,6 +99,8 @@ class Service(unittest.TestCase):
             **settings,
         }
         os.mkdir(env["TICKETING_STATE_DIR"])
+        if "TICKETING_CLUSTER_ID" not in env:
+            run("ticketing-server init", env=env)
         systemd = self.enterContext(socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM))
         systemd.bind(env["NOTIFY_SOCKET"])
         systemd.settimeout(PATIENCE_SECONDS)

@@ -99,7 +99,8 @@ fn control(release: &Release, target: &Target, files: &Tree) -> Result<Tree> {
          Description: dedicated lock server\n \
          Ticketing grants locks on keys in the order of the requests, with leases and\n \
          fencing tokens. It runs alone or as a cluster of three or five\n \
-         nodes. This package contains the server and the command line `ticketing`.\n",
+         nodes. This package contains the server and the command line `ticketing`.\n \
+         Installing it does not start the server.\n",
         version(release),
         target.architecture,
         maintainer(release),

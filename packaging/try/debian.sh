@@ -19,17 +19,21 @@ for folder in dev proc; do mount --rbind "/$folder" "$root/$folder"; done
 mount -t tmpfs tmpfs "$root/run"
 inside() { chroot "$root" env DEBIAN_FRONTEND=noninteractive "$@"; }
 owner() { inside stat --format='%U:%G %a' "$1"; }
+link="$root/etc/systemd/system/multi-user.target.wants/ticketing-server.service"
+is_enabled() { [ -L "$link" ]; }
 
 cp "$packages/$name" "$root/new.deb"
 inside dpkg --install /new.deb
 [ "$(owner /etc/ticketing/server.env)" = "root:ticketing 640" ] || fail "settings: $(owner /etc/ticketing/server.env)"
-inside systemctl is-enabled --quiet ticketing-server || fail "the service is not enabled"
+! is_enabled || fail "the first installation enables the service"
 inside systemd-analyze verify /usr/lib/systemd/system/ticketing-server.service
 for file in alerts.yml dashboard.json; do
   [ -s "$root/usr/share/ticketing-server/monitoring/$file" ] || fail "$file is missing"
 done
 user=$(inside id --user ticketing)
-inside install --directory --owner=ticketing --mode=700 /var/lib/ticketing
+[ "$(owner /var/lib/ticketing)" = "ticketing:ticketing 700" ] || fail "state directory: $(owner /var/lib/ticketing)"
+inside ticketing-server init --state-dir /var/lib/ticketing
+inside systemctl enable ticketing-server
 serves "$user" "$root/usr/bin/ticketing" \
   chroot --userspec=ticketing:ticketing "$root" ticketing-server --listen 127.0.0.1:0 --state-dir /var/lib/ticketing
 
@@ -74,6 +78,9 @@ kill -0 "$old_server" || fail "the package ignores policy-rc.d"
 rm "$root/usr/sbin/policy-rc.d"
 
 inside sudo systemctl stop ticketing-server
+inside dpkg --force-confold --install /ticketing-server_later_amd64.deb
+[ ! -e "$root/run/server.pid" ] || fail "an upgrade starts a service that was stopped"
+is_enabled || fail "an upgrade disables the service"
 rm --recursive "$root/usr/local/sbin/systemctl" "$root/run/systemd"
 grep --quiet '^TICKETING_LISTEN=' "$root/etc/ticketing/server.env" || fail "an upgrade changed the settings"
 [ "$(owner /etc/ticketing/server.env)" = "root:ticketing 640" ] || fail "settings: $(owner /etc/ticketing/server.env)"
@@ -81,15 +88,19 @@ grep --quiet '^TICKETING_LISTEN=' "$root/etc/ticketing/server.env" || fail "an u
 inside dpkg --remove ticketing-server
 [ -f "$root/etc/ticketing/server.env" ] || fail "removing the package removed the settings"
 [ -d "$root/var/lib/ticketing" ] || fail "removing the package removed the state"
+inside dpkg --force-confold --install /new.deb
+[ "$(inside systemctl is-enabled ticketing-server)" = enabled ] || fail "installing the package again leaves the service masked or disabled"
 inside dpkg --purge ticketing-server
 for path in /etc/ticketing /var/lib/ticketing /usr/bin/ticketing-server; do
   [ ! -e "$root$path" ] || fail "purging the package leaves $path"
 done
+! is_enabled || fail "purging the package leaves the service enabled"
+
+for _ in installation upgrade; do inside dpkg --install /new.deb; done
+! is_enabled || fail "an upgrade enables the service"
 
 # The state directory may have a disk of its own.
-inside dpkg --install /new.deb
 state="$root/var/lib/ticketing"
-mkdir "$state"
 mount -t tmpfs tmpfs "$state"
 mkdir "$state/lost+found"
 touch "$state/state"

@@ -56,7 +56,7 @@ def host(slot: int) -> str:
 
 
 class Machine:
-    """A machine on which the package has just been installed, and has started its server."""
+    """A machine on which the package has just been installed."""
 
     def __init__(self, slot: int) -> None:
         self.slot = slot
@@ -76,9 +76,10 @@ class Machine:
             for path in /etc/ticketing /run /var/lib; do mount -t tmpfs -o mode=755 none $path; done
             install -d -m 700 -o {OPERATOR} {HOME}
             install -m 640 -g ticketing packaging/debian/server.env /etc/ticketing
+            install -d -m 700 -o ticketing -g ticketing /var/lib/ticketing
+            touch /run/server.log
         """
         as_root(installation, *self._enter)
-        self.paste("sudo systemctl start ticketing-server")
 
     def paste(self, block: str, seconds_max: int = PATIENCE_SECONDS) -> str:
         """Run commands as the operator, and return their output. They must succeed."""

@@ -24,7 +24,6 @@ def first_start(slot: int, kept: Path) -> Machine:
     machine = Machine(slot)
     machine.receive(kept / f"slot-{slot}")
     machine.paste(rf"""
-        sudo systemctl stop ticketing-server
         sudo sh -c 'install -m 640 -g ticketing slot-{slot}/* /etc/ticketing'
         sudo mv /etc/ticketing/node.env /etc/ticketing/server.env
         sudo sed -Ei 's,_(FILE|CERT|KEY|CA)=,&/etc/ticketing/,' /etc/ticketing/server.env

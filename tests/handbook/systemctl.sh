@@ -7,7 +7,7 @@ daemon=(start-stop-daemon --quiet --oknodo --pidfile /run/server.pid)
 mapfile -t settings < <(unit Environment && grep '^[A-Z]' "$(unit EnvironmentFile)")
 
 case "$*" in
-  'start ticketing-server')
+  'start ticketing-server' | 'enable --now ticketing-server')
     install -d -m 700 -o "$(unit User)" -g "$(unit Group)" "/var/lib/$(unit StateDirectory)" "/run/$(unit RuntimeDirectory)"
     env "${settings[@]}" "${daemon[@]}" --start --background --make-pidfile --notify-await --output /run/server.log \
       --chuid "$(unit User)" --umask "$(unit UMask)" --startas "$(command -v ticketing-server)"
@@ -18,9 +18,9 @@ case "$*" in
       setpriv --reuid "$(unit User)" --regid "$(unit Group)" --clear-groups sh -ec "$(unit ExecReload)"
     ;;
   # The package's scripts use these.
-  '--quiet --system restart ticketing-server.service') "$0" stop ticketing-server && "$0" start ticketing-server ;;
-  '--system daemon-reload') ;;
-  '--system is-enabled -- ticketing-server.service') echo enabled ;;
-  '--system --quiet is-active -- ticketing-server.service') "${daemon[@]}" --status ;;
+  'try-restart ticketing-server.service')
+    if "${daemon[@]}" --status; then "$0" stop ticketing-server && "$0" start ticketing-server; fi
+    ;;
+  '--system daemon-reload' | daemon-reload) ;;
   *) echo "this test cannot run systemctl $*" >&2 && exit 1 ;;
 esac
