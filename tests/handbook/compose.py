@@ -14,7 +14,7 @@ import yaml
 from servers import REPOSITORY, eventually, temporary_processes
 
 PAGE = (REPOSITORY / "docs" / "src" / "docker.md").read_text()
-FILE, START, LOCK = re.findall(r"compose\.py -->\n```\w+\n([^`]*)```", PAGE)
+FILE, SECRET, INIT, START, LOCK = re.findall(r"compose\.py -->\n```\w+\n([^`]*)```", PAGE)
 COMPOSE = yaml.safe_load(FILE)
 (SERVICE,) = COMPOSE["services"].values()
 IMAGE_USER = 65532
@@ -26,7 +26,7 @@ def shell(script: str, project: Path) -> str:
     return subprocess.check_output(command, cwd=project, text=True, umask=0o077)
 
 
-def create_container(root: Path, project: Path, override: str) -> dict[str, str]:
+def create_container(root: Path, project: Path) -> dict[str, str]:
     """Fill `root` with the server and its mounts, and return the settings with paths below it."""
     root.mkdir()
     shutil.copyfile(str(shutil.which("ticketing-server")), root / "ticketing-server")
@@ -42,8 +42,7 @@ def create_container(root: Path, project: Path, override: str) -> dict[str, str]
             inside.symlink_to(root.parent / source)
         else:
             shutil.copytree(project / source, inside)
-    written = SERVICE["environment"].items()
-    settings = [(name, shell(f'{override}\nprintf %s "{value}"', root)) for name, value in written]
+    settings = SERVICE["environment"].items()
     return {name: f"{root}{value}" if value.startswith("/") else value for name, value in settings}
 
 
@@ -67,13 +66,18 @@ def main() -> None:
         processes.directory.chmod(0o755)
         project = processes.directory / "project"
         project.mkdir()
-        shell(START, project)
+        shell(SECRET, project)
         assert project.stat().st_mode & 0o077 == 0, "other users can read the token"
 
-        (grant,) = re.findall(r"\S+=grant", START)
-        for name, override in (("first", grant), ("after-crash", "")):
+        root = processes.directory / "init"
+        settings = create_container(root, project)
+        arguments = INIT.removeprefix("docker compose run --rm server ").split()
+        output_of([*as_user, f"{root}/ticketing-server", *arguments], settings)
+
+        assert START.startswith("docker compose up "), START
+        for name in ("first", "after-crash"):
             root = processes.directory / name
-            settings = create_container(root, project, override)
+            settings = create_container(root, project)
             server = [*as_user, f"{root}/ticketing-server"]
             line = processes.start(name, *server, **settings)
             listening = set(re.findall(r"0\.0\.0\.0:(\d+)", line))

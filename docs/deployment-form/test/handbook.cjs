@@ -48,7 +48,7 @@ const standIns = (test, programs) => {
     writeFileSync(join(path, name), `#!/bin/sh\n${text}\n`);
     chmodSync(join(path, name), 0o755);
   }
-  return { home, env: { HOME: home, PATH: `${path}:${PROGRAMS}:${process.env.PATH}` } };
+  return { home, env: { HOME: home, TMPDIR: home, PATH: `${path}:${PROGRAMS}:${process.env.PATH}` } };
 };
 
 /** Runs a program that must succeed, and returns its output. */
