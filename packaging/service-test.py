@@ -126,7 +126,8 @@ class Service(unittest.TestCase):
         calls = set(re.findall(r"^\d+ +(\w+)\(", trace, re.MULTILINE))
         # strace invents such a name if a thread is ended while it enters a call.
         calls = {call for call in calls if not call.startswith("syscall_")}
-        self.assertLessEqual({"accept4", "fsync", "setpriority"}, calls, "the trace is incomplete")
+        expected = {"accept4", "fdatasync", "setpriority"}
+        self.assertLessEqual(expected, calls, "the trace is incomplete")
         self.assertEqual(calls - allowed_calls(), set())
         # glibc sorts the addresses of a name with the help of netlink, and also works without it.
         families = set(re.findall(r" socket(?:pair)?\((AF_\w+)", trace)) - {"AF_NETLINK"}
