@@ -24,6 +24,8 @@ const PHRASES: [&str; 7] =
 const EXTENSIONS: [&str; 4] = [".key", ".secret", ".token", ".txt"];
 /// A `#` followed by at least this many hex digits is treated as a commented-out token.
 const HEX_DIGIT_COUNT_MIN: usize = 32;
+/// Shorter words occur in random text too often to count as a sign of a path.
+const WORD_SIZE_BYTES_MIN: usize = 4;
 
 /// What a value that was given as a token appears to be instead.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -80,11 +82,15 @@ fn is_comment(text: &str) -> bool {
 
 fn is_path(text: &str) -> bool {
     let has_directory = text.contains(['/', '\\']);
-    // Base64 can contain slashes too, but it has no dots and mixes upper and lower case at random.
-    let is_no_base64 = text.contains(['.', '\\']) || text.to_lowercase() == text || is_words(text);
+    // Base64 and passwords can contain slashes too, but they mix upper and lower case at random.
+    // Base64 has no dots, and a password rarely has a whole word.
+    let has_word =
+        text.split(is_separator).any(|it| it.len() >= WORD_SIZE_BYTES_MIN && is_word(it));
+    let is_tidy = text.to_lowercase() == text || is_words(text);
+    let is_not_random = is_tidy || text.contains(['.', '\\']) && has_word;
     let has_extension = EXTENSIONS.iter().any(|extension| text.ends_with(extension));
     text.chars().all(|each| each.is_alphanumeric() || is_separator(each))
-        && (has_extension || has_directory && is_no_base64)
+        && (has_extension || has_directory && is_not_random)
 }
 
 pub(crate) fn is_words(text: &str) -> bool {
@@ -130,6 +136,7 @@ mod tests {
             "/run/secrets/k8s_shop",
             "/Volumes/Secrets/Shop",
             "~/tokens/shop",
+            "/tmp/tmp.X8fK2aQ/token",
             r"C:\ProgramData\shop",
             "op://vault/shop/token",
         ];

@@ -14,6 +14,7 @@ pub struct TokenSet {
     /// The line number of each token.
     lines: Vec<usize>,
     warnings: Vec<String>,
+    guessable: Option<String>,
     is_required: bool,
 }
 
@@ -21,7 +22,7 @@ impl TokenSet {
     /// Disables authentication. Only for loopback addresses.
     pub fn none() -> Self {
         let tokens = vec![vec![ClientToken::none()]];
-        Self { tokens, lines: vec![1], warnings: Vec::new(), is_required: false }
+        Self { tokens, lines: vec![1], warnings: Vec::new(), guessable: None, is_required: false }
     }
 
     /// Reads one token from a variable or argument, which messages refer to as `name`.
@@ -55,7 +56,8 @@ impl TokenSet {
         let tokens = list.tokens().iter().map(TokenForms::forms);
         let tokens = tokens.map(|forms| forms.map(key).collect()).collect();
         let lines = list.tokens().iter().map(TokenForms::line).collect();
-        Self { tokens, lines, warnings: list.warnings().to_vec(), is_required: true }
+        let guessable = list.guessable().map(str::to_owned);
+        Self { tokens, lines, warnings: list.warnings().to_vec(), guessable, is_required: true }
     }
 
     /// Returns the newest (first) token exactly as it was written. If that [form](TokenForms) is
@@ -79,6 +81,12 @@ impl TokenSet {
     /// Returns the [warnings](TokenList::warnings) about the file or variable.
     pub fn warnings(&self) -> &[String] {
         &self.warnings
+    }
+
+    /// See [`TokenList::guessable`].
+    #[doc(hidden)]
+    pub fn guessable(&self) -> Option<&str> {
+        self.guessable.as_deref()
     }
 
     /// Whether clients must authenticate.
@@ -217,13 +225,13 @@ mod tests {
             let set = parse(format!("{FIRST}\n{line}\n")).expect("two tokens");
             let warnings = set.warnings().concat();
             assert!(warnings.contains(&format!("line 2: {}", marker.trim())), "{warnings}");
-            assert!(warnings.contains("is a valid token") && !warnings.contains(SECOND));
+            assert!(warnings.contains("is treated as a token") && !warnings.contains(SECOND));
             assert!(set.verify(b"m", &token(&line).prove(b"m")));
         }
 
         let warnings = |text| parse(text).expect("a token").warnings().concat();
         assert_eq!(warnings("//Vk3mQ9xTz7LpW2bYc8Rg=="), "");
-        assert!(warnings("//HnVk3mQ9xTz7LpW2bYc8Rg==").contains("is a valid token"));
+        assert!(warnings("//HnVk3mQ9xTz7LpW2bYc8Rg==").contains("is treated as a token"));
     }
 
     #[test]

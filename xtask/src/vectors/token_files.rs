@@ -93,7 +93,7 @@ fn lines() -> Vec<Case> {
     ]
 }
 
-/// Each of these is the same in a file and in a variable.
+/// Each of these gives the same token in a file and in a variable.
 fn surroundings() -> Vec<Case> {
     let with_two_forms = [
         ("a BOM", format!("{BOM}{NEW}"), r"a byte order mark (\u{feff}) before it"),
@@ -108,7 +108,6 @@ fn surroundings() -> Vec<Case> {
     let with_one_form = [
         ("too short without its quotes", "'s3cr3t-0123456'".into(), Some("use a longer token")),
         ("a comment after it", format!("{NEW} # new"), Some("a # after a space")),
-        ("a line of an env file", format!("TICKETING_TOKEN={NEW}"), Some("name of a variable")),
         ("an invisible character inside", format!("{NEW}\u{200b}x"), Some(r"\u{200b} inside")),
         ("spaces inside", "s3cr3t words of a phrase".into(), None),
         ("one quote", format!("\"{NEW}"), None),
@@ -122,6 +121,10 @@ fn surroundings() -> Vec<Case> {
         let says = |case: Case| Case { messages: Vec::from_iter(part), ..case.gives(&line) };
         cases.extend(both(note, &line).map(says));
     }
+
+    let line = format!("TICKETING_TOKEN={NEW}");
+    let [in_file, in_variable] = both("a line of an env file", &line).map(|case| case.gives(&line));
+    cases.extend([in_file.says("looks like an env file"), in_variable.says("name of a variable")]);
     cases
 }
 

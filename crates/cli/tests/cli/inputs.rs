@@ -140,13 +140,30 @@ async fn no_message_has_control_characters() {
 }
 
 #[tokio::test]
+async fn a_token_that_was_joined_to_a_variable_is_hidden() {
+    for (name, value) in [
+        ("TICKETING_ADDRESSES", "localhost"),
+        ("TICKETING_ADDRESSES", "localhost:1"),
+        ("TICKETING_TLS_CA", "ca.pem"),
+        ("TICKETING_TOKEN_FILE", "token"),
+    ] {
+        let mut command = lock("127.0.0.1:1", &[]);
+        command.env(name, format!("{value}TICKETING_TOKEN={TOKEN}"));
+
+        let output = output(command).await;
+        assert!(code(&output) == 64 && !stderr(&output).contains("s3cr3t"), "{output:?}");
+    }
+}
+
+#[tokio::test]
 async fn a_secret_that_was_given_as_a_path_is_hidden() {
     let servers = Servers::start(ONE).await;
     let pem = "-----BEGIN PRIVATE KEY-----\ns3cr3t\n-----END PRIVATE KEY-----";
     let base64 = "LS0tLS1CRUdJTiBQUklWQVRFIEtFWS0tLS0tCnMzY3IzdAotLS0tLUVORCBQUklWQVRFIEtFWS0tLS0t";
     let token = "5f0c9be1".repeat(8);
 
-    for (secret, part) in [(pem, "s3cr3t"), (base64, "MzY3IzdA"), (&token, "5f0c9be1")] {
+    let tokens = [&token[..], &token[..32], "5f0c9be1Vk3mQ9xTz7LpWg=="].map(|it| (it, "5f0c9be1"));
+    for (secret, part) in [(pem, "s3cr3t"), (base64, "MzY3IzdA")].into_iter().chain(tokens) {
         for (flag, variable, parameter) in [
             ("--token-file", "TICKETING_TOKEN_FILE", "token_file"),
             ("--tls-ca", "TICKETING_TLS_CA", "ca"),

@@ -339,7 +339,7 @@ impl<L: Locks> Engine<L> {
     pub fn review_logins(
         &mut self,
         accepted: &dyn Fn(&TokenId) -> Option<Login>,
-        grace: Option<Duration>,
+        grace: Duration,
         now: Instant,
     ) -> Vec<SessionId> {
         let overdue = self.sessions.logins.review(accepted, grace, now).into_iter();

@@ -121,7 +121,7 @@ impl EnvFiles {
             }
         }
 
-        fault.map(message).map_or(Ok(()), Err)
+        fault.map_or(Ok(()), |(line, text)| Err(format!("{file}, line {line}: {text}")))
     }
 
     /// Compares an env file with the environment, to find settings that its loader (such as

@@ -1,5 +1,6 @@
 //! Chooses the settings that each subcommand's help shows. This does not affect parsing.
 
+use super::env_syntax::contains_setting;
 use clap::Command;
 use std::ffi::OsString;
 use ticketing_auth::is_misplaced_secret;
@@ -52,12 +53,13 @@ fn meaning_for_commands(long: &str) -> Option<&'static str> {
 }
 
 /// Hides a variable's value from the help if it was mistakenly set to a URL, a private key or a
-/// token.
+/// token, or if it has swallowed another setting, which may be a token.
 pub(super) fn hide_secrets(command: Command) -> Command {
     command.mut_args(|arg| {
         let is_secret = arg.get_env().and_then(std::env::var_os).is_some_and(|value| {
             // Search the whole value, because a URL may be a later item in a list.
-            value.to_string_lossy().contains("://") || is_misplaced_secret(value.as_ref())
+            let text = value.to_string_lossy();
+            text.contains("://") || contains_setting(&text) || is_misplaced_secret(value.as_ref())
         });
         if is_secret { arg.hide_env_values(true) } else { arg }
     })

@@ -1,12 +1,13 @@
 //! Reads the command line and the environment, and collects all errors in them.
 
-use super::check::{check_client_tls, check_environment, explain, setting_of};
+use super::check::{PREFIX, check_client_tls, check_environment, explain, setting_of};
 use super::env_file::{self, EnvFiles};
-use super::{ConfigError, Settings, dev, habits, help, misplaced_url};
+use super::{ConfigError, Settings, dev, habits, help, joined, misplaced_url};
 use clap::builder::Resettable;
 use clap::error::{ContextKind, ErrorKind};
 use clap::{Arg, Command, CommandFactory, Parser};
 use std::ffi::OsString;
+use ticketing_auth::excerpt;
 
 /// The subcommands to which [`check_client_tls`] applies. `None` stands for running the server.
 const SERVER_COMMANDS: [Option<&str>; 2] = [None, Some("check")];
@@ -46,6 +47,7 @@ pub(crate) fn read_with_files<P: Parser>(
         variables.clear();
     }
     let mut faults = check_environment(&variables);
+    let mut dropped = unusable_variables(&variables, &mut faults);
 
     let mut files = if is_dev {
         EnvFiles::default()
@@ -59,16 +61,10 @@ pub(crate) fn read_with_files<P: Parser>(
         |error: &mut clap::Error| ConfigError::Value(explain(error, |name| files.place_of(name)));
     let command = if is_dev { dev::adapt(P::command()) } else { P::command() };
     let mut command = help::hide_secrets(command);
-    let mut dropped = Vec::new();
-    for fault in &faults {
-        if let ConfigError::VariableNotText(name) = fault {
-            dropped.push(name.into());
-            command = command.mut_args(|arg| match arg.get_env() {
-                Some(variable) if variable == name.as_str() => arg.env(Resettable::Reset),
-                _ => arg,
-            });
-        }
-    }
+    command = command.mut_args(|arg| match arg.get_env() {
+        Some(variable) if dropped.iter().any(|name| name == variable) => arg.env(Resettable::Reset),
+        _ => arg,
+    });
 
     let mut matches = loop {
         let mut error = match command.clone().try_get_matches_from(&arguments) {
@@ -107,6 +103,25 @@ pub(crate) fn read_with_files<P: Parser>(
     let arguments = P::from_arg_matches_mut(&mut matches);
     let arguments = arguments.map_err(|mut error| faults.push(fault_of(&mut error))).ok();
     (Reading { arguments, faults }, files, dropped)
+}
+
+/// Returns the names of the `TICKETING_*` variables that clap must not read: those that aren't
+/// text, and those that have swallowed a setting, for which this adds an error. If Docker or
+/// systemd has read the env file, only the value shows that two lines were joined.
+fn unusable_variables(
+    variables: &[(OsString, OsString)],
+    faults: &mut Vec<ConfigError>,
+) -> Vec<OsString> {
+    let mut unusable = Vec::new();
+    for (name, value) in variables {
+        let Some(name) = name.to_str().filter(|name| name.starts_with(PREFIX)) else { continue };
+        let fault = joined::fault(name, &value.to_string_lossy());
+        if fault.is_some() || value.to_str().is_none() {
+            unusable.push(name.into());
+        }
+        faults.extend(fault.map(|fault| ConfigError::Value(format!("{}: {fault}", excerpt(name)))));
+    }
+    unusable
 }
 
 /// Moves the settings' non-global flags in front of the subcommand, where clap expects them. Making

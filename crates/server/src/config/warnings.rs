@@ -2,17 +2,12 @@
 
 use super::Settings;
 use super::env_syntax::contains_assignment;
+use super::joined::leave_state_dir;
 use ticketing_auth::{TokenList, has_placeholder, path_warning, without_url_tokens};
-use ticketing_engine::limits::OLD_LEASES_WAIT_SECONDS;
 
-/// How to correct a mistake in the state directory's path. Moving the misnamed directory isn't
-/// safe, because the intended one may have live locks too.
+/// How to correct a mistake in the state directory's path.
 fn state_dir_remedy() -> String {
-    format!(
-        "correct it, and if the server has already run with this path, keep it stopped for \
-         {OLD_LEASES_WAIT_SECONDS} s so that its leases expire. In a cluster, instead restart one \
-         node at a time with an empty directory, while all the others are healthy"
-    )
+    format!("correct it, and if the server has already run with this path, {}", leave_state_dir())
 }
 
 impl Settings {
@@ -42,8 +37,8 @@ impl Settings {
             warnings.extend(found.map(|(place, warning)| format!("{place}: {warning}; {remedy}")));
         }
 
-        // If Docker or systemd has read the env file, only the value shows that lines were joined.
-        // Leave the path out of the message, because the appended setting may be a token.
+        // This finds what `joined` doesn't refuse, such as another program's variable. Leave the
+        // path out of the message, because the appended value may be a secret.
         if self.state_dir.as_ref().is_some_and(|path| contains_assignment(&path.to_string_lossy()))
         {
             warnings.push(format!(
@@ -55,10 +50,11 @@ impl Settings {
 
         let tokens = [("TICKETING_TOKEN", &self.token), ("TICKETING_PEER_TOKEN", &self.peer_token)];
         for (name, token) in tokens {
-            // Skip an invalid token. It is reported as an error when the tokens are loaded.
+            // Skip a token that is refused. It is reported as an error when the tokens are loaded.
             if let Some(token) = token
                 && let Some(place) = self.place(name, token.reveal())
                 && let Ok(list) = TokenList::from_value(&place, token.reveal())
+                && !(list.guessable().is_some() && self.is_reachable())
             {
                 warnings.extend_from_slice(list.warnings());
             }
@@ -72,10 +68,10 @@ impl Settings {
         warnings.iter().map(|warning| without_url_tokens(warning)).collect()
     }
 
-    /// The prefix for a warning about a setting: its env file and line, if any, and its name.
-    /// Returns `None` to suppress the warning if the value contains a placeholder such as `${NAME}`
+    /// The prefix for a message about a setting: its env file and line, if any, and its name.
+    /// Returns `None` to suppress the message if the value contains a placeholder such as `${NAME}`
     /// that the env file quotes as literal text.
-    fn place(&self, name: &str, value: &str) -> Option<String> {
+    pub(crate) fn place(&self, name: &str, value: &str) -> Option<String> {
         match self.env_files.place_of(name) {
             _ if self.env_files.is_literal(name) && has_placeholder(value) => None,
             Some(place) => Some(format!("{place}: {name}")),

@@ -2,7 +2,7 @@
 
 use super::named_operators::NamedOperators;
 use super::rights_file::{RightsFile, Section, TokenLine, check_token_count};
-use super::token_file::token_list;
+use super::token_file::{ONLY_COMMENTS, token_list};
 use super::{Facts, Loaded, ReadFile, RightsError};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -108,12 +108,18 @@ impl Applications {
     ///
     /// # Errors
     /// If an application has no keys or its token file can't be used, a token has two owners, or
-    /// there are too many tokens.
+    /// there are too many tokens. Also if an application's token is guessable, and the server
+    /// `is_reachable` from other hosts.
     pub(super) fn new(
         file: &RightsFile,
         token_files: &[ReadFile],
         before: &Self,
+        is_reachable: bool,
     ) -> Result<Loaded<Self>, RightsError> {
+        if let Some((line, fault)) = file.guessable.as_ref().filter(|_| is_reachable) {
+            return Err(file.fault(*line, fault));
+        }
+
         let mut value = Self::default();
         let mut warnings = file.warnings.clone();
         let mut token_files = token_files.iter();
@@ -127,7 +133,11 @@ impl Applications {
                     }
                     TokenLine::File(_) => {
                         let read = token_files.next().expect("one for each such line");
-                        token_list(read).and_then(|list| {
+                        token_list(read, is_reachable).and_then(|list| {
+                            let Some(list) = list else {
+                                warnings.push((*line, ONLY_COMMENTS.into()));
+                                return Ok(());
+                            };
                             warnings
                                 .extend(list.warnings().iter().map(|text| (*line, text.clone())));
                             value.add_list(&place, &rights, &list)
@@ -144,7 +154,8 @@ impl Applications {
             let read = token_files.next().expect("one for each operator");
             let fault = |fault: String| file.fault(operator.line, &fault);
             let application_of = |id: &TokenId| Some(value.listed(id)?.rights.name());
-            let texts = operators.add(operator, read, application_of).map_err(fault)?;
+            let texts =
+                operators.add(operator, read, is_reachable, application_of).map_err(fault)?;
             check_token_count(value.tokens.len() + operators.tokens().len()).map_err(fault)?;
             warnings.extend(texts.into_iter().map(|text| (operator.line, text)));
         }

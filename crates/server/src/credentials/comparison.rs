@@ -127,7 +127,7 @@ impl OwnSettings {
 }
 
 fn grace_seconds(settings: &Settings) -> u32 {
-    settings.removed_token_grace.and_then(|time| time.as_secs().try_into().ok()).unwrap_or(u32::MAX)
+    settings.removed_token_grace.as_secs().try_into().unwrap_or(u32::MAX)
 }
 
 /// Hashes each token's rights, independently of the order and layout of the rights file.

@@ -17,6 +17,9 @@ pub enum CredentialError {
     /// A token or its file can't be used.
     #[error(transparent)]
     Token(#[from] TokenError),
+    /// Others could guess a token, and other hosts can reach the server.
+    #[error("{0}")]
+    GuessableToken(String),
     /// An operator's token is also a client token.
     #[error("{0}")]
     SharedToken(String),

@@ -2,7 +2,7 @@
 
 use super::ReadFile;
 use super::rights_file::OperatorLine;
-use super::token_file::token_list;
+use super::token_file::{ONLY_COMMENTS, token_list};
 use std::sync::Arc;
 use ticketing_auth::{ClientToken, PROOF_SIZE_BYTES};
 use ticketing_engine::requests::access::logins::TokenId;
@@ -81,13 +81,15 @@ impl NamedOperators {
         &mut self,
         operator: &OperatorLine,
         token_file: &ReadFile,
+        is_reachable: bool,
         application_of: impl Fn(&TokenId) -> Option<&'a str>,
     ) -> Result<Vec<String>, String> {
         let OperatorLine { line, name, .. } = operator;
         let rights = Arc::new(OperatorRights::new(operator));
         self.all.push(Arc::clone(&rights));
 
-        let list = match token_list(token_file) {
+        let list = token_list(token_file, is_reachable);
+        let list = match list.and_then(|list| list.ok_or_else(|| ONLY_COMMENTS.into())) {
             Ok(list) => list,
             Err(fault) => return Ok(vec![format!("operator {name} is disabled: {fault}")]),
         };

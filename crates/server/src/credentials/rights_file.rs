@@ -30,6 +30,8 @@ pub(super) struct RightsFile {
     pub(super) operators: Vec<OperatorLine>,
     /// Warnings about likely mistakes, each with its line number.
     pub(super) warnings: Vec<(usize, String)>,
+    /// The first of the `warnings` about a `token` line that others could guess.
+    pub(super) guessable: Option<(usize, String)>,
     /// The line number at which each application begins, keyed by name.
     names: BTreeMap<String, usize>,
     token_line_count: usize,
@@ -169,7 +171,10 @@ impl RightsFile {
             }
             ["token", value] => {
                 self.add_tokens(line, TokenLine::Token(Box::new(token(value)?)))?;
-                self.warnings.extend(token_warning(value).map(|warning| (line, warning)));
+                let guessable = guessable_token(value).map(|warning| (line, warning));
+                self.warnings.extend(guessable.clone());
+                self.warnings.extend(hash_warning(value).map(|warning| (line, warning)));
+                self.guessable = self.guessable.take().or(guessable);
             }
             [word @ "token-file", ..] => {
                 let path = token_path(&text[word.len()..])?;
@@ -327,11 +332,15 @@ fn token(value: &str) -> Result<ClientToken, String> {
     }
 }
 
-fn token_warning(value: &str) -> Option<String> {
-    if value.starts_with('#') {
-        let remedy = "to revoke it, delete the line; otherwise use a token without #";
-        return Some(format!("the token begins with #, which is treated as part of it; {remedy}"));
-    }
+fn hash_warning(token: &str) -> Option<String> {
+    let remedy = "to revoke it, delete the line; otherwise use a token without #";
+    token
+        .starts_with('#')
+        .then(|| format!("the token begins with #, which is treated as part of it; {remedy}"))
+}
+
+/// Says why others could guess the token of a `token` line, if they could.
+fn guessable_token(value: &str) -> Option<String> {
     if is_unfilled_token(value) {
         let risk = "but it is used literally, so others can guess it";
         let remedy = "replace it with a random token";

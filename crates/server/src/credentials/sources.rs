@@ -50,9 +50,11 @@ pub(crate) fn client_tokens(
 ) -> Result<Arc<Current<TokenSet>>, CredentialError> {
     match (&settings.token, &settings.token_file) {
         (Some(token), _) => {
-            Ok(Current::new(TokenSet::from_value("TICKETING_TOKEN", token.reveal())?))
+            let tokens = TokenSet::from_value("TICKETING_TOKEN", token.reveal())?;
+            check_variable(settings, "TICKETING_TOKEN", token.reveal())?;
+            Ok(Current::new(tokens))
         }
-        (None, Some(path)) => files.open("TICKETING_TOKEN_FILE", &[path], token_set),
+        (None, Some(path)) => token_set(settings, files, "TICKETING_TOKEN_FILE", path),
         (None, None) => Ok(Current::new(TokenSet::none())),
     }
 }
@@ -65,7 +67,7 @@ pub(crate) fn operator_tokens(
     files: &mut Files,
 ) -> Result<Option<OperatorTokens>, CredentialError> {
     let unlimited = match &settings.operator_token_file {
-        Some(path) => Some(files.open("TICKETING_OPERATOR_TOKEN_FILE", &[path], token_set)?),
+        Some(path) => Some(token_set(settings, files, "TICKETING_OPERATOR_TOKEN_FILE", path)?),
         None if settings.rights_file.is_some() => None,
         None => return Ok(None),
     };
@@ -79,11 +81,35 @@ pub(crate) fn operator_tokens(
     Ok(Some(tokens))
 }
 
-fn token_set(files: &[ReadFile]) -> Result<Loaded<TokenSet>, CredentialError> {
-    let value = TokenSet::from_content(&files[0].path, lines(&files[0])?)?;
-    let warnings = value.warnings().to_vec();
-    let facts = Facts::Tokens(value.count());
-    Ok(Loaded { warnings, ..Loaded::new(value, facts) })
+/// Loads the file of client tokens or operators' tokens that `setting` names.
+fn token_set(
+    settings: &Settings,
+    files: &mut Files,
+    setting: &'static str,
+    path: &Path,
+) -> Result<Arc<Current<TokenSet>>, CredentialError> {
+    let is_reachable = settings.is_reachable();
+    files.open(setting, &[path], move |files| {
+        let value = TokenSet::from_content(&files[0].path, lines(&files[0])?)?;
+        refuse_guessable(&value, is_reachable)?;
+
+        let warnings = value.warnings().to_vec();
+        let facts = Facts::Tokens(value.count());
+        Ok(Loaded { warnings, ..Loaded::new(value, facts) })
+    })
+}
+
+/// Refuses a guessable token in the variable `name`, unless an env file marks it as intended.
+fn check_variable(settings: &Settings, name: &str, token: &str) -> Result<(), CredentialError> {
+    let Some(place) = settings.place(name, token) else { return Ok(()) };
+    refuse_guessable(&TokenSet::from_value(&place, token)?, settings.is_reachable())
+}
+
+fn refuse_guessable(tokens: &TokenSet, is_reachable: bool) -> Result<(), CredentialError> {
+    match tokens.guessable() {
+        Some(fault) if is_reachable => Err(CredentialError::GuessableToken(fault.into())),
+        _ => Ok(()),
+    }
 }
 
 pub(crate) fn applications(
@@ -96,11 +122,12 @@ pub(crate) fn applications(
         RightsFile::read(&files[0]).map(|file| file.token_paths()).unwrap_or_default()
     };
     let exposed = settings.exposed_address();
+    let is_reachable = settings.is_reachable();
     let in_force = RefCell::new(Applications::default());
     let load = move |files: &[ReadFile]| {
         let file = RightsFile::read(&files[0])?;
         file.check_exposure(exposed)?;
-        let loaded = Applications::new(&file, &files[1..], &in_force.borrow())?;
+        let loaded = Applications::new(&file, &files[1..], &in_force.borrow(), is_reachable)?;
         in_force.replace(loaded.value.clone());
         Ok(loaded)
     };
@@ -154,9 +181,12 @@ pub(crate) fn peer_tokens(
     files: &mut Files,
 ) -> Result<Arc<Current<PeerTokens>>, CredentialError> {
     let name = "TICKETING_PEER_TOKEN";
+    let is_reachable = settings.is_reachable();
     let tokens = match (&settings.peer_token, &settings.peer_token_file) {
-        (None, Some(path)) => files.open("TICKETING_PEER_TOKEN_FILE", &[path], |files| {
+        (None, Some(path)) => files.open("TICKETING_PEER_TOKEN_FILE", &[path], move |files| {
             let value = PeerTokens::from_content(&files[0].path, lines(&files[0])?)?;
+            refuse_guessable(value.as_token_set(), is_reachable)?;
+
             let warnings = value.warnings().to_vec();
             let facts = Facts::Tokens(value.count());
             Ok(Loaded { warnings, ..Loaded::new(value, facts) })
@@ -164,7 +194,9 @@ pub(crate) fn peer_tokens(
         // Validation has already rejected cluster settings with neither a token nor a token file.
         (token, _) => {
             let token = token.as_ref().map_or("", |token| token.reveal());
-            Current::new(PeerTokens::from_value(name, token)?)
+            let tokens = PeerTokens::from_value(name, token)?;
+            check_variable(settings, name, token)?;
+            Current::new(tokens)
         }
     };
 
@@ -204,3 +236,6 @@ fn lines(file: &ReadFile) -> Result<&[u8], TokenError> {
         reason: reason.clone(),
     })
 }
+
+#[cfg(test)]
+mod tests;

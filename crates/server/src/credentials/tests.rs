@@ -4,9 +4,11 @@ use super::files::Occasion;
 use super::{ClientCredentials, Files};
 use crate::config::Settings;
 use crate::lifecycle::engine_settings::engine_settings;
+use crate::limits::{CREDENTIAL_CHECK_PAUSE, CREDENTIAL_READ_TIME_MAX};
 use clap::Parser;
 use std::ffi::CString;
 use std::path::Path;
+use std::time::Duration;
 use std::{fs, io};
 use ticketing_auth::ClientToken;
 use ticketing_engine::requests::Engine;
@@ -84,7 +86,7 @@ impl Rig {
     }
 
     fn review(&mut self) {
-        self.engine.review_logins(&self.credentials.tokens().accepted(), None, NOW);
+        self.engine.review_logins(&self.credentials.tokens().accepted(), Duration::MAX, NOW);
     }
 
     /// For each connection and key, whether the one may use the other.
@@ -160,6 +162,25 @@ fn no_open_connection_gains_a_key_by_a_deletion() {
         }
     }
     assert!(narrowed_count > 500, "deletions took only {narrowed_count} keys away");
+}
+
+#[test]
+fn by_default_a_removed_token_loses_its_connections_after_two_minutes() {
+    let grace = Settings::parse_from(["server"]).removed_token_grace;
+    // One reload may find a half-written file, and the next one has to repair that in time.
+    let reload_time_max = 2 * CREDENTIAL_CHECK_PAUSE + CREDENTIAL_READ_TIME_MAX;
+    assert!(grace > 2 * reload_time_max);
+
+    let with = |tokens: &[&'static str]| [tokens.to_vec(), RIGHTS[..3].to_vec(), Vec::new()];
+    let mut rig = Rig::start(&with(&TOKENS[1..3]));
+    TOKENS[..3].iter().for_each(|token| rig.connect(token));
+    assert!(rig.reload(&with(&TOKENS[1..2])));
+
+    let accepted = rig.credentials.tokens().accepted();
+    let ended = [0, 119, 120].map(|seconds| {
+        rig.engine.review_logins(&accepted, grace, Instant::from_nanos(seconds * 1_000_000_000))
+    });
+    assert_eq!(ended, [vec![], vec![], vec![rig.sessions[2]]]);
 }
 
 /// Creates a named pipe for the tests of the other modules.

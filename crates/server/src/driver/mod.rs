@@ -221,7 +221,7 @@ impl Shared {
     pub(crate) fn review_logins(
         &self,
         accepted: &dyn Fn(&TokenId) -> Option<Login>,
-        grace: Option<Duration>,
+        grace: Duration,
     ) -> Vec<ClientInfo> {
         self.change(|state, now| {
             either!(&mut state.engine, |engine| {

@@ -119,7 +119,7 @@ impl Logins {
     pub(crate) fn review(
         &mut self,
         accepted: &dyn Fn(&TokenId) -> Option<Login>,
-        grace: Option<Duration>,
+        grace: Duration,
         now: Instant,
     ) -> Vec<LoginIndex> {
         let mut overdue = Vec::new();
@@ -132,7 +132,7 @@ impl Logins {
             }
 
             let removed_at = *in_use.removed_at.get_or_insert(now);
-            if grace.is_some_and(|grace| removed_at.until(now) >= grace) {
+            if removed_at.until(now) >= grace {
                 overdue.push(LoginIndex(index as u32));
             }
         }

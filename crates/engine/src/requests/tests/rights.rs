@@ -133,7 +133,8 @@ impl Rig {
 
     fn review(&mut self, accepted: &[Login], grace_seconds: Option<u64>) {
         let find = |token: &[u8; 32]| accepted.iter().find(|it| it.token == *token).cloned();
-        self.engine.review_logins(&find, grace_seconds.map(Duration::from_secs), self.now);
+        let grace = grace_seconds.map_or(Duration::MAX, Duration::from_secs);
+        self.engine.review_logins(&find, grace, self.now);
     }
 }
 

@@ -19,7 +19,7 @@ fn reload(
     let file = RightsFile::read(&file).map_err(|error| error.to_string())?;
     let read = |path| ReadFile { path, content: Ok(tokens.into()) };
     let token_files: Vec<_> = file.token_paths().into_iter().map(read).collect();
-    Applications::new(&file, &token_files, before).map_err(|error| error.to_string())
+    Applications::new(&file, &token_files, before, false).map_err(|error| error.to_string())
 }
 
 pub(in super::super) fn parse(content: impl AsRef<[u8]>) -> Result<Loaded<Applications>, String> {
@@ -172,6 +172,21 @@ fn a_token_file_gives_its_tokens_to_the_application() {
         let message = read(tokens).err().expect(tokens);
         assert!(message.contains(expected) && !message.contains("secret"), "{message}");
     }
+}
+
+#[test]
+fn a_token_file_with_only_comments_admits_nobody() {
+    let content = b"application shop\ntoken-file shop\nprefix shop/\n";
+    let before = reload(content, SHOP, &Applications::default()).expect("valid").value;
+    for tokens in [format!("# {SHOP}\n"), format!("#{SHOP}"), format!("\n  # old\r\n#{SHOP}\r\n")] {
+        let Loaded { value, refusal, warnings, .. } =
+            reload(content, &tokens, &before).expect("ok");
+        assert_eq!((rights(&value, SHOP), refusal), (None, None), "{tokens}");
+        assert!(
+            matches!(&warnings[..], [only] if only.contains("line 2: its token file has only"))
+        );
+    }
+    assert!(reload(content, "\n", &before).is_err_and(|fault| fault.contains("is empty")));
 }
 
 #[test]

@@ -17,7 +17,7 @@ const ERIN: &str = "the-secret-of-erin";
 const OTHER: &str = "the-secret-of-someone-else";
 const OF_SHOP: &str = "application shop\ntoken the-secret-of-the-shop\nprefix shop/\n";
 const OF_CAROL: &str = "operator carol read carol.token all-keys\n";
-const OF_ERIN: &str = "operator erin release erin.token shop/ order-\n";
+const OF_ERIN: &str = "operator erin release erin.token shop/,order-\n";
 /// The flag for a file of unlimited operators' tokens, which begins with [`OTHER`].
 const UNLIMITED: &[&str] = &["--operator-token-file", "other.token"];
 
@@ -125,11 +125,9 @@ fn a_mistake_is_named_with_its_line_and_no_token_is_shown() {
         ("operator a/secret= read erin.token a", "line 4: the name is invalid"),
         ("operator erin read 'erin.token' a", "line 4: the path contains quotes"),
         ("operator erin read erin.token shop/*", "line 4: the prefix at position 1 ends with *"),
-        ("operator erin read erin.token a, b", "position 1 contains a comma; separate"),
-        ("operator erin read erin.token a all-keys", "`all-keys` does not stand alone"),
-        ("operator erin read erin.token all-keys a", "`all-keys` does not stand alone"),
-        ("operator erin read erin.token release a", "`release` is among the prefixes"),
-        ("operator erin read erin.token prefix a", "`prefix` is among the prefixes"),
+        ("operator erin read erin.token a,all-keys", "`all-keys` does not stand alone"),
+        ("operator erin read erin.token all-keys,a", "`all-keys` does not stand alone"),
+        ("operator erin read erin.token a#not,b", "the prefix at position 1 contains #"),
         ("operator erin read erin.token a\nprefix b", "line 5: this line follows an `operator`"),
         ("operator erin read erin.token a\nall-keys", "line 5: this line follows an `operator`"),
         ("operator a read erin.token a\noperator a read b b", "a is already defined on line 4"),
@@ -148,33 +146,33 @@ fn a_mistake_is_named_with_its_line_and_no_token_is_shown() {
 }
 
 #[test]
-fn a_remark_gives_no_keys_and_gets_a_warning() {
-    for remark in [
-        "(not billing or payroll)",
-        "(not billing, and read only)",
-        "(not billing",
-        "- billing is with Carol",
-        "-- not all-keys",
-        "– billing",
-        "— billing",
-        "-",
-        "[not billing or payroll]",
-        "{not billing or payroll}",
-        "{{ billing }}",
-        "\"not billing or payroll\"",
-        "'not billing or payroll'",
-        "“not billing or payroll”",
-        "don't touch billing",
-        "1) billing",
+fn a_further_word_or_an_empty_prefix_leaves_only_that_operator_without_keys() {
+    for keys in [
+        "shop/ not billing",
+        "shop/ order-",
+        "shop/, order-",
+        "shop/ (not billing, and read only)",
+        "shop/ - billing is with Carol",
+        "shop/ // billing",
+        "shop/ all-keys",
+        "all-keys (except billing)",
+        "all keys",
+        "shop/,",
+        ",shop/",
+        "shop/,,order-",
+        ",",
     ] {
-        let mut rig = Rig::start(&OF_ERIN.replace('\n', &format!(" {remark}")), &[]).expect(remark);
-        assert_eq!(rig.login(ERIN), erin(), "{remark}");
-        let [warning] = &rig.files.warnings()[..] else { panic!("one warning for {remark}") };
-        assert!(warning.contains("line 4: the prefix at position 3 looks like the start of a rem"));
-    }
+        let mut rig = Rig::start(&[OF_CAROL, OF_ERIN].concat(), &[]).expect("valid");
+        rig.replace(
+            "rights",
+            &format!("{OF_SHOP}{OF_CAROL}operator erin release erin.token {keys}"),
+        );
 
-    let message = fault("operator erin release erin.token all-keys (except billing)");
-    assert!(message.contains("`all-keys` does not stand alone"), "{message}");
+        assert_eq!([CAROL, ERIN].map(|it| rig.login(it)), [carol(), named("erin", true, &[])]);
+        assert_eq!(rig.faults(), "", "{keys}");
+        let [warning] = &rig.files.warnings()[..] else { panic!("one warning for {keys}") };
+        assert!(warning.contains("line 5: operator erin has no keys, because "), "{warning}");
+    }
 }
 
 #[test]
@@ -186,9 +184,10 @@ fn an_operator_with_only_a_remark_has_no_keys_even_if_its_token_is_also_unlimite
 
 #[test]
 fn unusual_prefixes_are_kept_without_a_warning() {
-    let keys = "order- jobs[eu]/ all/ all- allocation /locks/ {user}: {cart: {team: f(x) a->b -x";
+    let keys = "order- jobs[eu]/ all/ all- allocation /locks/ {user}: {cart: jobs[ f(x) a->b -x";
+    let keys = keys.replace(' ', ",");
     let mut rig = Rig::start(&format!("operator erin read erin.token {keys}"), &[]).expect("valid");
-    assert_eq!(rig.login(ERIN), named("erin", false, &Vec::from_iter(keys.split(' '))));
+    assert_eq!(rig.login(ERIN), named("erin", false, &Vec::from_iter(keys.split(','))));
     assert_eq!(rig.files.warnings(), [""; 0]);
 }
 
@@ -196,14 +195,13 @@ fn unusual_prefixes_are_kept_without_a_warning() {
 fn prefixes_that_would_hide_the_operators_own_locks_get_a_warning() {
     for (keys, expected) in [
         ("ALL-KEYS", "position 1 looks like a misspelling of `all-keys`"),
-        ("all keys", "position 1 looks like a misspelling of `all-keys`"),
         ("all_keys", "position 1 looks like a misspelling of `all-keys`"),
-        ("shop/; order-", "position 1 contains a semicolon"),
-        ("a/ shop/;order-", "position 2 contains a semicolon"),
+        ("shop/;order-", "position 1 contains a semicolon"),
+        ("a/,shop/;order-", "position 2 contains a semicolon"),
     ] {
         let mut rig =
             Rig::start(&format!("operator erin read erin.token {keys}"), &[]).expect(keys);
-        assert_eq!(rig.login(ERIN), named("erin", false, &Vec::from_iter(keys.split(' '))));
+        assert_eq!(rig.login(ERIN), named("erin", false, &Vec::from_iter(keys.split(','))));
         let warnings = rig.files.warnings();
         assert!(matches!(&warnings[..], [only] if only.contains(expected)), "{warnings:?}");
     }
@@ -214,49 +212,44 @@ fn prefixes_that_would_hide_the_operators_own_locks_get_a_warning() {
 fn no_warning_or_fault_shows_a_prefix() {
     let long = "hidden".repeat(30);
     let odd = ["${hidden}", "hidden*", "hidden,a", "'hidden'", "hid\u{1b}hidden", &long];
-    let only_for_operators = ["hidden#", "hidden-token", "//hidden", "hidden;", "(hidden"];
+    let only_for_operators = ["hidden#", "hidden;", "hidden,", "hidden a"];
     let lines = odd.iter().chain(&["#hidden"]).map(|it| format!("prefix {it}"));
-    let words = odd.iter().chain(&only_for_operators);
+    let words = odd.iter().filter(|it| !it.contains(',')).chain(&only_for_operators);
 
-    for line in lines.chain(words.map(|it| format!("operator erin read erin.token {it} a"))) {
+    for line in lines.chain(words.map(|it| format!("operator erin read erin.token {it},a"))) {
         let mut rig = Rig::start("", &[]).expect("valid");
         rig.replace("rights", &format!("{OF_SHOP}{line}"));
         let said = rig.faults() + &rig.files.warnings().concat();
-        assert!(said.contains("line 4: the prefix ") && !said.contains("hidden"), "{said}");
+        assert!(said.contains("line 4: ") && !said.contains("hidden"), "{said}");
     }
 }
 
 #[test]
-fn a_line_that_is_appended_without_a_newline_is_refused() {
+fn a_line_that_is_appended_without_a_newline_gives_no_keys() {
     let token = format!("token {OTHER}");
     let appended = [
         "operator dan read other.token bank/",
         "application bank",
         "prefix bank/",
-        "all-keys",
         "token-file other.token",
         "connections 5",
         &token,
     ];
-    for last in [OF_CAROL, OF_ERIN].map(str::trim_end) {
-        for line in appended {
-            for indent in ["", "  "] {
-                assert!(
-                    fault(&format!("{last}{indent}{line}")).contains("if two lines were joined")
-                );
-            }
+    for (last, secret) in [(OF_CAROL.trim_end(), CAROL), (OF_ERIN.trim_end(), ERIN)] {
+        let indented = appended.iter().chain(&["all-keys"]).map(|line| format!("  {line}"));
+        for line in indented.chain(appended.map(str::to_owned)).chain(["# for bank/".into()]) {
+            let rig = Rig::start(&format!("{last}{line}"), &[]).expect(&line);
+            let Some(OperatorLogin::Named(rights)) = rig.login(secret) else { panic!("{line}") };
+            assert!(!rights.may_see_some(b""), "{line}");
         }
-        assert!(fault(&format!("{last}# for the bank")).contains("if two lines were joined"));
+        for line in ["all-keys", "#bank/"] {
+            assert!(fault(&format!("{last}{line}")).contains("if two lines were joined"));
+        }
     }
-    for comment in ["// not bank/", ";not bank/"] {
-        assert!(fault(&format!("{} {comment}", OF_ERIN.trim_end())).contains("a comment with #"));
-    }
+
     for last in ["prefix a", "all-keys", "token-file other.token", "connections 5", &token] {
         assert!(fault(&format!("{last}{OF_ERIN}")).contains("line 4: "));
     }
-
-    let rig = Rig::start("operator erin read erin.token a/ refresh-token", &[]).expect("valid");
-    assert_eq!(rig.login(ERIN), named("erin", false, &["a/", "refresh-token"]));
 }
 
 #[test]
@@ -343,7 +336,7 @@ fn nodes_compare_operators_without_affecting_the_choice_of_a_leader() {
         (rig.number("rights"), rig.number("operator_tokens"))
     };
     let (rights, operators) = numbers(&[OF_CAROL, OF_ERIN].concat());
-    let moved = format!("\noperator erin release erin.token order- shop/\n{OF_CAROL}");
+    let moved = format!("\noperator erin release erin.token order-,shop/\n{OF_CAROL}");
     assert_eq!(numbers(&moved), (rights, operators));
 
     for (old, new) in [
@@ -351,7 +344,7 @@ fn nodes_compare_operators_without_affecting_the_choice_of_a_leader() {
         ("erin release", "dan release"),
         ("release", "read"),
         ("erin.token", "other.token"),
-        (" order-", ""),
+        (",order-", ""),
     ] {
         let changed = numbers(&format!("{OF_CAROL}{}", OF_ERIN.replace(old, new)));
         assert!(changed.0 == rights && changed.1 != operators, "{old}");

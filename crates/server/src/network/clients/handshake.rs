@@ -38,8 +38,8 @@ pub(crate) struct ClientAcceptor {
     pub(crate) credentials: ClientCredentials,
     /// `None` if the server has neither a file of operators' tokens nor a rights file.
     pub(crate) operator_tokens: Option<OperatorTokens>,
-    /// How long connections stay open after their token is removed. `None` means indefinitely.
-    pub(crate) removed_token_grace: Option<Duration>,
+    /// How long connections stay open after their token is removed.
+    pub(crate) removed_token_grace: Duration,
     pub(crate) lost: LostConnections,
     /// The threads that run TLS handshakes.
     pub(crate) threads: Background,

@@ -3,7 +3,9 @@
 use super::rig::{Ended, Server, command, end, run};
 use crate::support::Client;
 use std::fs;
+use std::net::Ipv4Addr;
 use tempfile::TempDir;
+use ticketing_test_servers::free_address;
 
 const TOKEN: &str = "s3cr3t-0123456789";
 
@@ -124,7 +126,7 @@ fn reports(text: &str) -> [String; 3] {
 }
 
 #[test]
-fn text_that_is_no_secret_is_warned_of_in_the_log_the_check_and_the_status() {
+fn on_loopback_text_that_is_no_secret_is_warned_of_in_the_log_the_check_and_the_status() {
     let token = "a.env, line 2: TICKETING_TOKEN: the token looks like a placeholder";
     for (line, words) in [
         ("TICKETING_TOKEN=$(openssl rand -hex 32) s3cr3t", token),
@@ -132,11 +134,99 @@ fn text_that_is_no_secret_is_warned_of_in_the_log_the_check_and_the_status() {
         ("TICKETING_TOKEN=\"s3cr3t-shop-${SECRET}\"", token),
         ("TICKETING_STATE_DIR=HOME/${NODE}", "a.env, line 2: TICKETING_STATE_DIR: the path "),
         ("TICKETING_TOKEN_FILE=HOME/key.pem", "key.pem: line 1: this looks like a PEM file"),
-        ("DB_PASSWORD=\"s3cr3t\"TICKETING_DURABLE=true", "a.env, line 2: a setting is part of"),
+        ("DB_PASSWORD=\"s3cr3t\"TICKETING_DURABEL=true", "a.env, line 2: a setting is part of"),
         ("TICKETING_DURABLE", "a.env, line 2: TICKETING_DURABLE has no value"),
     ] {
         for report in reports(&format!("OTHER=1\n{line}")) {
             assert!(report.contains(words) && !report.contains("s3cr3t"), "{line}: {report}");
+        }
+    }
+}
+
+/// The errors of the start and of `check`, without their warnings. Both must fail, and show no
+/// secret.
+fn refusals(file: &str, flags: &str, variables: &[(&str, &str)]) -> [String; 2] {
+    ["", " check"].map(|command| {
+        let line = format!("--env-file a.env {flags}{command}");
+        let Ended { status, errors, .. } = run_with([file.as_bytes(), b""], &line, variables);
+        assert!(!status.success() && !errors.contains("s3cr3t"), "{errors}");
+
+        let is_error = |line: &&str| !line.contains("WARN") && !line.contains("warning: ");
+        Vec::from_iter(errors.lines().filter(is_error)).join("\n")
+    })
+}
+
+#[test]
+fn beyond_loopback_a_guessable_token_stops_the_start_and_the_check() {
+    // No machine has this address, so a server that accepts the token fails when it binds.
+    let beyond = "--listen 192.0.2.1:1";
+    for (value, is_refused) in [
+        ("$(openssl rand -hex 32)", true),
+        ("\"s3cr3t-shop-${SECRET}\"", true),
+        ("/run/secrets/s3cr3t", true),
+        ("'/run/secrets/s3cr3t'", true),
+        ("'$(openssl rand -hex 32)'", false),
+        (TOKEN, false),
+    ] {
+        for errors in refusals(&format!("TICKETING_TOKEN={value}"), beyond, &[]) {
+            let cause = "a.env, line 1: TICKETING_TOKEN: the token looks like a p";
+            assert_eq!(errors.contains(cause), is_refused, "{value}: {errors}");
+        }
+    }
+
+    for errors in refusals("", beyond, &[("TICKETING_TOKEN", "${SECRET_OF_THE_SHOP}")]) {
+        assert!(errors.contains("TICKETING_TOKEN: the token looks like a placeholder"), "{errors}");
+    }
+}
+
+#[test]
+fn a_node_that_peers_can_reach_refuses_a_guessable_peer_token() {
+    let node = run(&["cluster", "new", "--slots", "a,b,c"], &[]).output
+        + "TICKETING_SLOT=0\nTICKETING_PEER_TOKEN=$(openssl rand -hex 32)";
+    let address = free_address(Ipv4Addr::LOCALHOST).expect("a free port");
+
+    for errors in refusals(&node, &format!("--listen {address} --peer-listen 192.0.2.1:1"), &[]) {
+        assert!(errors.contains("TICKETING_PEER_TOKEN: the token looks like a p"), "{errors}");
+    }
+}
+
+#[test]
+fn a_setting_that_was_joined_to_the_last_line_stops_the_start_and_the_check() {
+    for (name, value, cause) in [
+        ("RUST_BACKTRACE", "1TICKETING_RIGHTS_FILE=r", "TICKETING_RIGHTS_FILE is part of"),
+        ("RUST_BACKTRACE", "1TICKETING_STATE_DIR=state", "keep it stopped for 282 s"),
+        ("TICKETING_STATE_DIR", "stateTICKETING_DURABLE=true", "keep it stopped for 282 s"),
+        ("TICKETING_LONG_HOLDS", "trueTICKETING_TOKEN=s3cr3t", "TICKETING_TOKEN is part of"),
+    ] {
+        for errors in refusals(&format!("A=1\n{name}={value}"), "--listen 127.0.0.1:0", &[]) {
+            assert!(errors.contains("a.env, line 2: ") && errors.contains(cause), "{errors}");
+        }
+
+        // Docker and systemd read the file themselves.
+        if name.starts_with("TICKETING_") {
+            for errors in refusals("", "--listen 127.0.0.1:0", &[(name, value)]) {
+                assert!(
+                    errors.contains(&format!("{name}: ")) && errors.contains(cause),
+                    "{errors}"
+                );
+            }
+        }
+    }
+}
+
+#[test]
+fn no_message_shows_a_token_that_was_joined_to_a_setting() {
+    let definition = ticketing_server::definition();
+    let names = definition.get_arguments().filter_map(|arg| arg.get_env()?.to_str());
+    // In quotes, the text is the intended name of the directory.
+    for name in names.filter(|name| *name != "TICKETING_STATE_DIR") {
+        let value = format!("1TICKETING_TOKEN={TOKEN}");
+        let quoted = format!("TICKETING_LISTEN=127.0.0.1:0\n{name}='{value}'");
+        for (line, variables) in
+            [("check --env-file a.env", &[][..]), ("--help", &[(name, &*value)])]
+        {
+            let Ended { output, errors, .. } = run_with([quoted.as_bytes(), b""], line, variables);
+            assert!(!(output + &errors).contains("s3cr3t"), "{name}, {line}: {errors}");
         }
     }
 }

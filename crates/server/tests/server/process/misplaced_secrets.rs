@@ -108,7 +108,8 @@ fn no_setting_shows_a_secret_that_was_given_as_its_path() {
     assert!(settings.contains(&("tls-key", "TICKETING_TLS_KEY")), "{settings:?}");
 
     let key = new_key();
-    for secret in [&key, &BASE64_STANDARD.encode(&key), TOKEN] {
+    let in_base64 = BASE64_STANDARD.encode(&TOKEN[..32]);
+    for secret in [&key, &BASE64_STANDARD.encode(&key), TOKEN, &TOKEN[..32], &in_base64] {
         for (long, name) in &settings {
             expect_hidden(&node.run(&[], &[(name, secret)]), secret);
             // The parser takes PEM text for another flag.

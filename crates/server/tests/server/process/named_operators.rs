@@ -12,8 +12,8 @@ use ticketing_wire_codec::{Reply, Token, VERDICT_REFUSED};
 const CLIENT: &str = "secret-of-the-clients";
 const APPLICATION: &str = "application all\ntoken secret-of-the-clients\nall-keys\n";
 const CAROL: &str = "operator carol read carol all-keys\n";
-const DAN: &str = "operator dan read dan shop/ order-\n";
-const ERIN: &str = "operator erin release erin shop/ order-\n";
+const DAN: &str = "operator dan read dan shop/,order-\n";
+const ERIN: &str = "operator erin release erin shop/,order-\n";
 const FRED: &str = "operator fred release fred all-keys\n";
 
 struct Site {
@@ -258,13 +258,13 @@ fn the_status_names_the_operators_of_the_file_in_force() {
 }
 
 #[test]
-fn a_remark_on_an_operators_line_frees_no_other_teams_key() {
-    let site = Site::new(&["operator erin release erin shop/ (not billing or payroll)\n"]);
-    let [own, foreign] = ["shop/1", "billing/1"].map(|key| site.take(&[key]));
-    assert_refused(&site.release("erin", "billing/1", foreign), "may not release this key");
-    assert!(site.release("erin", "shop/1", own).status.success());
+fn a_remark_on_an_operators_line_frees_no_key() {
+    let site = Site::new(&["operator erin release erin shop/ not billing\n"]);
+    for key in ["shop/1", "billing/payroll"] {
+        assert_refused(&site.release("erin", key, site.take(&[key])), "may not release this key");
+    }
 
-    let warning = "line 4: the prefix at position 2 looks like the start of a remark";
+    let warning = "line 4: operator erin has no keys, because more than one word follows";
     assert!(site.rig.logged(warning).contains("WARN"));
     let status = site.ask("erin", &["status"]).output;
     assert!(status.contains(warning) && status.contains("\nhealthy true\n"), "{status}");

@@ -299,6 +299,25 @@ fn a_token_file_of_an_application_is_read_again() {
 }
 
 #[test]
+fn commenting_out_the_only_token_locks_an_application_out() {
+    let rig = Rig::new(None, &["--removed-token-grace", "0s"]);
+    fs::write(rig.path("shop"), SHOP).expect("written");
+    rig.replace("rights", &["application shop\ntoken-file shop\nprefix shop/\n", OF_BANK].concat());
+    rig.wait_for_status("place=TICKETING_RIGHTS_FILE:2:1");
+    let mut shop = rig.client(SHOP);
+
+    rig.replace("shop", "");
+    rig.wait_for_status("its token file is empty");
+    assert_eq!(rig.verdict(Some(SHOP)), Some(VERDICT_ACCEPTED));
+
+    rig.replace("shop", &format!("# {SHOP}\n"));
+    rig.wait_for_status("applications=2 tokens=1");
+    let verdicts = [SHOP, BANK].map(|token| rig.verdict(Some(token)));
+    assert_eq!(verdicts, [Some(VERDICT_REFUSED), Some(VERDICT_ACCEPTED)]);
+    shop.expect_end();
+}
+
+#[test]
 fn a_comment_or_a_placeholder_is_no_token_and_a_path_is_warned_of() {
     let rig = Rig::new(None, &[]);
     for (text, kind) in [("#rotated-out-in-may", "comment"), ("{{token_of_shop}}", "placeholder")] {
