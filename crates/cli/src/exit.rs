@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use std::ffi::OsStr;
 use std::fmt::Display;
 use std::io;
+use std::path::{Path, is_separator};
 use std::process::{ExitCode, ExitStatus};
 use ticketing_client::{Error, KEY_FOR_NAME_ADVICE};
 
@@ -32,8 +33,8 @@ pub(crate) const SEVERAL_SERVERS: Code = Code(78);
 /// The server does not allow long holds. This shares its code with [`SEVERAL_SERVERS`], because
 /// both are server configuration errors.
 const HOLD_REFUSED: Code = Code(78);
-/// The command exited with 0, but its work was cut short because the lease was ending. `timeout(1)`
-/// uses the same code.
+/// The command exited with 0, but its work was cut short or its lock was lost. `timeout(1)` uses
+/// the same code.
 pub(crate) const CUT_OFF: Code = Code(124);
 /// The command could not be started.
 pub(crate) const CANNOT_START: Code = Code(126);
@@ -59,7 +60,9 @@ Exit codes:
   77     the server refused the token, or the cluster fingerprint does not match
   78     ping: several independent servers answer at the same address
          lock: the server does not allow long holds, which --hold-max needs
-  124    the command was stopped because the lease was expiring, but exited with 0
+  124    the command exited with 0, but it was stopped because the lease was
+         expiring, or it left processes behind that had to be stopped, or the
+         lock turned out to be lost
   126    the command could not be started
   127    the command was not found
 Messages from ticketing itself go to standard error and begin with \"ticketing:\".";
@@ -114,6 +117,9 @@ impl Failure {
 
         let remedy = if first_word.starts_with('-') {
             "the first word after -- must be a program, so put ticketing's options before the --"
+        } else if is_assignment(first_word) && first_word.contains(is_separator) {
+            "if this is a path, check it and the working directory; to set a variable, write -- \
+             env NAME=VALUE COMMAND as separate words"
         } else if is_assignment(first_word) {
             "to set a variable, set it before you run ticketing, or write -- env NAME=VALUE \
              COMMAND as separate words"
@@ -137,8 +143,10 @@ impl Failure {
 }
 
 /// Whether `word` looks like `NAME=VALUE` or `--name=VALUE`, rather than a path with a `=` in it.
+/// Only the directory tells a path such as `env=prod/job.sh` from a password with a slash.
 fn is_assignment(word: &str) -> bool {
-    word.split_once('=').is_some_and(|(name, _)| !name.contains(std::path::is_separator))
+    let first_part = word.split(is_separator).next().unwrap_or_default();
+    first_part.contains('=') && !Path::new(first_part).is_dir()
 }
 
 /// Returns the keys sorted, deduplicated and quoted.

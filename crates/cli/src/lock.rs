@@ -1,7 +1,7 @@
 //! `ticketing lock`: acquires the lock, runs the command and releases the lock.
 
 use crate::args::Lock;
-use crate::exit::{self, Code, Failure, NOT_ACQUIRED};
+use crate::exit::{self, CUT_OFF, Code, Failure, NOT_ACQUIRED, SUCCESS};
 use crate::front::Keeper;
 use crate::messages::Messages;
 use crate::minimum_hold::MinimumHold;
@@ -91,16 +91,14 @@ pub(crate) async fn run(
 
     let end = Supervisor::new(processes, ticket, terms, &mut signals, children, messages).run();
     let end = end.await;
-    if end.is_over {
-        release(ticket, messages).await;
-    }
+    let was_lost = end.is_over && release(ticket, messages).await;
 
     // Close the broker first, so that dropping the tickets doesn't release them. The minimum hold
     // must stay, surviving processes may still be using the protected resource, and if the release
     // above got no answer, we have waited long enough.
     broker.close().await;
     drop(held);
-    Ok(end.code)
+    Ok(if was_lost && end.code == SUCCESS { CUT_OFF } else { end.code })
 }
 
 /// Returns the part of the command's first word that is safe to show in the client name. By
@@ -231,18 +229,26 @@ fn variables(ticket: &TicketSet, terms: &Terms, lock: &Lock) -> Vec<Variable> {
     variables
 }
 
-/// Releases the lock. A failure is reported but does not change the exit code, because the command
-/// is done and the lock ends with its lease.
-async fn release(ticket: &TicketSet, messages: &Messages) {
-    match ticket.release().await {
-        Ok(ReleaseOutcome::Released) => {}
-        Ok(ReleaseOutcome::NotHeld) => {
+/// Releases the lock, and returns whether the answer proves that the lock had been lost. A failed
+/// release is only reported, because the command is done and the lock ends with its lease.
+async fn release(ticket: &TicketSet, messages: &Messages) -> bool {
+    let began_in_time = !ticket.remaining().is_zero();
+    let outcome = ticket.release().await;
+
+    // The release's own first attempt may have freed the key. And a lease that only ran out while
+    // the release was waiting for a server has still covered the work.
+    let is_inconclusive =
+        ticket.was_release_repeated() || began_in_time && ticket.remaining().is_zero();
+    match outcome {
+        Ok(ReleaseOutcome::NotHeld) if !is_inconclusive => {
             messages.say(
                 "the lock was no longer held when the command ended: its lease had expired, an \
                  operator had released it, or the server had restarted; check the fencing token in \
                  your database to see whether another client has written since",
             );
+            return true;
         }
+        Ok(ReleaseOutcome::NotHeld | ReleaseOutcome::Released) => {}
         Err(Error::ReleaseUnconfirmed) => messages.say(Error::ReleaseUnconfirmed),
         Err(error) => {
             messages.say(format_args!(
@@ -250,4 +256,5 @@ async fn release(ticket: &TicketSet, messages: &Messages) {
             ));
         }
     }
+    false
 }

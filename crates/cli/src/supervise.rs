@@ -130,8 +130,8 @@ impl<'a> Supervisor<'a> {
     }
 
     /// Waits for the processes that the command left behind, or terminates them, because they may
-    /// still be using the protected resource. Returns an exit code if the end of the lease cut the
-    /// wait short, or if a signal asked this program to end during the wait.
+    /// still be using the protected resource. Returns an exit code if their work had to be cut
+    /// short, or if a signal asked this program to end during the wait.
     async fn wait_for_rest(&mut self) -> Option<Code> {
         let status = self.processes.status().expect("the command has ended");
         let cause = self.interruption.take().or(ending_signal(status).filter(|n| asks_to_end(*n)));
@@ -156,8 +156,11 @@ impl<'a> Supervisor<'a> {
                     "the command left processes behind: terminating them; make the command wait \
                      for them, or add --wait-all{DAEMON_ADVICE}"
                 ));
+                // After a signal, daemons are ended too, but they aren't unfinished work.
+                let is_unfinished =
+                    self.reach == Reach::Session || !self.processes.have_ended(Reach::Session);
                 self.terminate(Termination::Stop).await;
-                return code;
+                return code.or(is_unfinished.then_some(CUT_OFF));
             } else if self.terms.until_term(self.ticket).is_zero() {
                 self.cut_off("the command left processes behind: terminating them").await;
                 return Some(CUT_OFF);

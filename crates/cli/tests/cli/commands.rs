@@ -397,7 +397,7 @@ async fn processes_left_behind_are_ended_before_the_release() {
     let arguments = ["lock", "k", "--grace", "200ms", "--", "sh", "-c", script];
     let output = output(ticketing(server.address, &arguments));
     let output = tokio::time::timeout(PATIENCE, output).await.expect("no process keeps it open");
-    assert_eq!(code(&output), 0, "{output:?}");
+    assert_eq!(code(&output), 124, "{output:?}");
     assert!(stderr(&output).contains("left processes behind"), "{output:?}");
     assert_eq!(stderr(&output).contains("with setsid"), cfg!(target_os = "linux"), "{output:?}");
     assert!(!stderr(&output).contains("cannot be killed"), "{output:?}");

@@ -140,7 +140,7 @@ async fn a_process_left_behind_in_another_group_is_ended_after_the_grace_time() 
     let script = format!("timeout 90 {STEP} & until [ -s step ]; do sleep 0.02; done");
     let ended = timeout(PATIENCE, output(job.command(&["--grace", "100ms"], &script))).await;
     let output = ended.expect("in time");
-    assert!(code(&output) == 0 && stderr(&output).contains("--wait-all"), "{output:?}");
+    assert!(code(&output) == 124 && stderr(&output).contains("--wait-all"), "{output:?}");
     job.assert_step_ended_before_the_release(&output);
 }
 
@@ -188,6 +188,17 @@ async fn a_command_that_answers_a_forwarded_signal_with_0_keeps_that_code() {
     signal(&child, "TERM");
     let output = end(child).await;
     assert_eq!((code(&output), stderr(&output)), (0, ""));
+}
+
+#[tokio::test]
+async fn a_daemon_that_is_ended_after_a_signal_is_no_failure() {
+    let job = Job::new().await;
+    let script = format!("trap 'exit 0' HUP; setsid {STEP} & wait");
+    let child = started(job.command(&["--grace", "100ms"], &script)).await;
+    signal(&child, "HUP");
+    let output = end(child).await;
+    assert_eq!(code(&output), 0, "{output:?}");
+    job.assert_step_ended_before_the_release(&output);
 }
 
 #[tokio::test]

@@ -16,6 +16,7 @@ mod long_waits;
 #[cfg(target_os = "linux")]
 mod messages;
 mod ping;
+mod releases;
 #[cfg(target_os = "linux")]
 mod signals;
 mod supervision;

@@ -230,6 +230,10 @@ async fn the_first_word_of_the_command_is_not_a_program() {
     const SEARCH: &str = "check its name and PATH";
 
     let server = Server::start(|_| Act::Grant(41)).await;
+    let directory = tempfile::tempdir().expect("a directory");
+    std::fs::create_dir(directory.path().join("env=prod")).expect("created");
+    std::fs::write(directory.path().join("env=prod/job.sh"), "").expect("written");
+
     let too_long = format!("KEY={}", "secret".repeat(50));
     for (word, expected, shown, remedy) in [
         ("--wait", 127, "--wait", OPTION),
@@ -239,8 +243,13 @@ async fn the_first_word_of_the_command_is_not_a_program() {
         (&too_long, 126, "KEY=...", ASSIGNMENT),
         ("cd /srv && MODE=secret ./job.sh", 127, "cd /srv && MODE=...", SEARCH),
         ("/no/year=2027/job.sh", 127, "/no/year=2027/job.sh", SEARCH),
+        ("env=prod/job.sh", 126, "env=prod/job.sh", "check that it is executable"),
+        ("env=prod/absent.sh", 127, "env=prod/absent.sh", SEARCH),
+        ("KEY=top/secret", 127, "KEY=...", "if this is a path, check it"),
     ] {
-        let output = output(ticketing(server.address, &["lock", "k", "--", word, "true"])).await;
+        let mut command = ticketing(server.address, &["lock", "k", "--", word, "true"]);
+        command.current_dir(&directory);
+        let output = output(command).await;
         let message = stderr(&output);
         assert_eq!(code(&output), expected, "{message}");
         assert!(message.starts_with(&format!("ticketing: cannot run {shown}: ")), "{message}");
