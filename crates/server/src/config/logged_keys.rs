@@ -20,11 +20,13 @@ impl LoggedKeys {
         if items == [ALL_KEYS] {
             return Ok(Self(vec![String::new()]));
         }
+        if matches!(items[..], [only] if parse_switch(only).is_ok()) {
+            return Err(format!("this is not a switch; {EXPECTED}"));
+        }
 
         let prefixes = items.into_iter().map(|item| match item {
             "" => Err(format!("a prefix is empty; {EXPECTED}")),
             ALL_KEYS => Err(format!("{ALL_KEYS} must stand alone; remove it or the prefixes")),
-            _ if parse_switch(item).is_ok() => Err(format!("this is not a switch; {EXPECTED}")),
             _ if item.contains(' ') => Err("a prefix contains a space; use commas".to_owned()),
             _ => check_prefix(&format!("the prefix {}", excerpt(item)), item).map(|()| item.into()),
         });
@@ -90,6 +92,8 @@ mod tests {
             ("all-keys", "all-keys"),
             ("\"all-keys\"\r", "all-keys"),
             ("billing/,order-", "billing/,order-"),
+            ("no,se", "no,se"),
+            ("0,1", "0,1"),
             ("'billing/ , order-'", "billing/,order-"),
         ] {
             assert_eq!(LoggedKeys::parse(text).expect(text).to_string(), shown);
