@@ -46,7 +46,7 @@ pub(crate) struct Status {
     pub(crate) io_threads: IoThreads,
     pub(crate) dropped_line_count: u64,
     pub(crate) tokens: Usage,
-    grant_count: usize,
+    pub(crate) grant_count: usize,
     /// How much longer a single server must wait at startup, usually for old leases to expire.
     time_to_active: Duration,
     /// The longest lease, in seconds, that is still granted while the state directory can't be

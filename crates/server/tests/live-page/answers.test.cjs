@@ -6,7 +6,7 @@ const { after, afterEach, before, test } = require("node:test");
 const { assertAccessible, card, launch, newPage, shows } = require("./browser.cjs");
 const { startServer } = require("./servers.cjs");
 
-const QUIET = { duration_ms: 1000, grants: 100, timeouts: 0, refusals: 0, expiries: 0, waiters: 3 };
+const QUIET = { duration_ms: 1000, grants: 100, timeouts: 0, given_up: 0, refusals: 0, expiries: 0, waiters: 3 };
 const sample = (changes) => ({ ...QUIET, wait_median_seconds: 0.002, wait_p99_seconds: 0.03, ...changes });
 const samples = (changes) => Array(30).fill(sample(changes));
 const line = (changes) => ({ key: "order-1", waiters: 3, held_ms: 12, lease_left_ms: 9000, client: "127.0.0.1:4", ...changes });
@@ -71,6 +71,11 @@ test("an unfinished search does not deny the waiters", async () => {
   assert.match(await card(page, "Longest lines").innerText(), /None found yet/);
 });
 
+test("the waiters are shown with the number of locks", async () => {
+  await answer({ waiters: 1, locks: 1 });
+  assert.match(await page.locator("#waiters").innerText(), /with 1 lock held/);
+});
+
 test("busy keys are among the events, in the order of time", async () => {
   const named = { unix_ms: 2, key: "<b>\u202e", holder: { name: "web 1" }, timeouts: 930, refusals: 0, waiters: 950 };
   const hidden = { unix_ms: 0, key: null, holder: null, timeouts: 0, refusals: 1, waiters: 2 };
@@ -93,11 +98,10 @@ for (const [name, changes, title, text] of [
   ["no grants", { samples: samples(NO_GRANTS) }, "All is well", /No locks were granted recently/],
   ["a few accidents", { samples: [...samples(), sample({ timeouts: 9, expiries: 9, wait_p99_seconds: 9 })] }, "All is well"],
   ["old refusals", { samples: [sample({ refusals: 9 }), ...samples()] }, "All is well"],
-  ["immediate tries", { samples: samples({ timeouts: 200, waiters: 0 }) }, "All is well"],
+  ["tries and cancelled waits", { samples: samples({ given_up: 200 }) }, "All is well"],
   ["an old holder alone", { oldest_holders: [line({ held_ms: 60_000, waiters: 0 })] }, "All is well"],
   ["rounds of standbys", { ...STANDBYS, samples: afterQuiet(3, { timeouts: 1 }) }, "All is well"],
   ["rounds beside another waiter", { ...STANDBYS, samples: afterQuiet(3, { timeouts: 1, waiters: 4 }) }, "All is well"],
-  ["immediate tries beside standbys", { ...STANDBYS, samples: samples({ timeouts: 200 }) }, "All is well"],
   ["a standby takes over", { samples: afterQuiet(1, SLOW_GRANT) }, "All is well"],
   ["a slow line beside standbys", { ...STANDBYS, samples: afterQuiet(3, SLOW_GRANT) }, "Waits are long"],
   ["timeouts beside standbys", { ...STANDBYS, samples: afterQuiet(4, { timeouts: 1, waiters: 4 }) }, "Acquires are timing out"],
@@ -116,6 +120,7 @@ for (const [name, changes, title, text] of [
   ["no client", { samples: samples({ ...NO_GRANTS, misses_clients: true }) }, "Clients cannot reach the leader", /here/],
   ["a cut-off client beside grants", { cut_off: 'the client "<b>"' }, "A client cannot reach the leader", /The client "<b>"/],
   ["only failed logins", LOCKED_OUT, "Clients are locked out", /tokens/],
+  ["failed logins beside tries", { samples: samples({ ...NO_GRANTS, failed_logins: 2, given_up: 1 }) }, "All is well"],
   ["failed logins beside a client", { ...LOCKED_OUT, connections: 1 }, "All is well"],
   ["a fault", { faults: ["no <b>space"] }, "The server reports a fault", /No <b>space/],
   ["a learner", { cluster: cluster("learner") }, "A node is joining", /Slot 2/],

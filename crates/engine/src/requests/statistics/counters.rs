@@ -32,6 +32,10 @@ pub struct Counters {
     /// Acquires that timed out, or were withdrawn while waiting.
     #[doc(hidden)]
     pub timed_out: u64,
+    /// Acquires that waited until their time was up. Unlike `timed_out`, this leaves out tries and
+    /// cancelled waits.
+    #[doc(hidden)]
+    pub waited_in_vain: u64,
     /// Acquires that timed out or found the queue full behind a long hold, other than tries and the
     /// rounds of long waits.
     #[doc(hidden)]
@@ -136,6 +140,7 @@ impl<S: EventSink> EventSink for Counting<'_, S> {
     }
 
     fn contended(&mut self, key: &[u8], contention: Contention) {
+        self.0.waited_in_vain += u64::from(contention.wait_seconds.is_some());
         let is_behind_hold = contention.holder.is_some_and(|holder| holder.is_long_hold);
         self.0.blocked += u64::from(is_behind_hold && !is_long_wait(contention));
         self.1.contended(key, contention);

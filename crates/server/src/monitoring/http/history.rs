@@ -24,7 +24,10 @@ struct Sample {
     unix_ms: u64,
     duration_ms: u64,
     grants: u64,
+    /// Acquires that waited until their time was up.
     timeouts: u64,
+    /// Tries that found their key in use, and cancelled waits. Their callers expect no lock.
+    given_up: u64,
     refusals: u64,
     expiries: u64,
     /// Whether this node is the leader, but the clients that followers redirect aren't reaching it.
@@ -131,7 +134,8 @@ impl Sample {
             unix_ms: now.unix_milliseconds,
             duration_ms: now.uptime.saturating_sub(before.uptime).as_millis() as u64,
             grants: growth(|counters| counters.granted),
-            timeouts: growth(|counters| counters.timed_out),
+            timeouts: growth(|counters| counters.waited_in_vain),
+            given_up: growth(|counters| counters.timed_out - counters.waited_in_vain),
             refusals: growth(|counters| counters.busy.total()),
             expiries: growth(|counters| counters.expired - counters.expired_minimum_holds),
             misses_clients: now.node.as_ref().is_some_and(|node| node.misses_clients),

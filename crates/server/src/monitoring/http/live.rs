@@ -51,7 +51,7 @@ fn server(status: &Status, shows_names: bool) -> Value {
         "faults": faults,
         "cut_off": status.cut_off_warning(shows_names),
         "connections": status.counters.sessions,
-        "held_keys": status.key_count,
+        "locks": status.grant_count,
         "waiters": status.waiter_count,
         "busy_keys": busy_keys.collect::<Value>(),
         "memory": {

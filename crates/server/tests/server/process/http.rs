@@ -7,8 +7,9 @@ use std::fs::{self, File};
 use std::io::{ErrorKind, Read, Write};
 use std::net::{TcpListener, TcpStream};
 use ticketing_server::limits::{HTTP_CONNECTION_COUNT_MAX, HTTP_HEAD_SIZE_BYTES_MAX};
-use ticketing_test_servers::Http;
-use ticketing_wire_codec::Reply;
+use ticketing_test_servers::frames::acquire_set;
+use ticketing_test_servers::{Http, Login};
+use ticketing_wire_codec::{Reply, Token, Withdrawal};
 
 const LISTEN: [&str; 2] = ["--http-listen", "127.0.0.1:0"];
 
@@ -125,6 +126,37 @@ fn a_server_that_waits_for_old_leases_is_alive_and_says_why_it_is_not_ready() {
         assert_eq!(readiness.code, 503);
         readiness.body.contains("waiting_for the predecessor's leases")
     });
+}
+
+#[test]
+fn the_page_does_not_count_the_keys_of_a_waiting_set_as_held() {
+    let (server, http) = start(&[]);
+    let mut client = Client::open(server.address());
+    client.take(1, "a", 250);
+    client.send(&acquire_set(2, 250, 250, &["a", "b", "c", "d"]));
+    eventually("the set waits", || live(http)["waiters"] == 1);
+    assert_eq!(live(http)["locks"], 1);
+}
+
+#[test]
+fn the_page_counts_neither_a_cancelled_wait_nor_a_try_as_a_timeout() {
+    let (server, http) = start(&[]);
+    let total = |field: &str| {
+        let samples = live(http)["samples"].as_array().cloned()?;
+        samples.iter().map(|sample| sample[field].as_u64()).reduce(|a, b| Some(a? + b?))?
+    };
+    eventually("the page has a sample", || total("timeouts") == Some(0));
+
+    let (mut stream, login) = (connect(server.address()), Login::single(None));
+    let key = Withdrawal::key(&login.authenticate(&mut stream).expect("a handshake").nonce);
+    let cancel = release(3, Token::new(2).expect("an id"), str::from_utf8(&key).expect("text"));
+
+    let mut client = Client::authenticated(stream, login.rules);
+    client.take(1, "k", 250);
+    client.send(&[acquire(2, 250, 9, "k"), cancel, acquire(4, 0, 9, "k")].concat());
+    client.send(&acquire(5, 1, 9, "k"));
+    eventually("the last wait times out", || total("timeouts") > Some(0));
+    assert_eq!((total("timeouts"), total("given_up")), (Some(1), Some(2)));
 }
 
 #[test]

@@ -94,7 +94,8 @@ function* outageFindings({ ready, waiting_for, draining, cluster, samples, conne
     yield bad("The leader is stalled", "It cannot commit requests. Check the disks of all nodes, and the network.");
   }
   const lately = recent(samples, VERDICT_SPAN_MS);
-  const unserved = lately.slice(lately.findLastIndex((sample) => sample.grants + sample.timeouts + sample.refusals > 0) + 1);
+  const isServed = (sample) => sample.grants + sample.timeouts + sample.given_up + sample.refusals > 0;
+  const unserved = lately.slice(lately.findLastIndex(isServed) + 1);
   const goesOn = (field) => unserved.filter((sample) => sample[field] > 0).length >= OUTAGE_SAMPLE_COUNT;
   if (connections === 0 && goesOn("failed_logins")) {
     yield bad("Clients are locked out", "Every handshake is failing. Check the tokens and the certificate.");
@@ -143,12 +144,10 @@ function* trafficFindings(live) {
     const text = `The holder of ${name(blocked)} has had it for ${milliseconds(blocked.held_ms)}`;
     yield warning("A holder is blocking others", `${text}, with ${counted(blocked.waiters, "waiter")} in line.`);
   }
-  // Without waiters, the timeouts are immediate tries, whose clients expect them.
-  const hadWaiters = samples.some((sample) => sample.waiters > live.standbys);
   // A standby's round is longer than the verdict's span, so it explains one timeout at most.
   // Many standbys can therefore hide a few timeouts of other callers.
   const failures = timeouts - live.standbys;
-  if (hadWaiters && failures > 0 && failures >= WARNING_TIMEOUT_SHARE * (grants + failures)) {
+  if (failures > 0 && failures >= WARNING_TIMEOUT_SHARE * (grants + failures)) {
     yield warning(
       "Acquires are timing out",
       `${number(timeouts)} of ${counted(grants + timeouts, "acquire")} timed out ${lately}.`,
@@ -305,7 +304,7 @@ function showWaits(card, live) {
 function showWaiters(card, live) {
   showChart(card, live, {
     figure: number(live.waiters),
-    remark: `with ${counted(live.held_keys, "key")} held`,
+    remark: `with ${counted(live.locks, "lock")} held`,
     series: [(sample) => sample.waiters],
     format: number,
     topMin: 1,
@@ -409,7 +408,7 @@ const CARDS = {
   "#process": showProcess,
   "#events": showEvents,
   "#lines": (card, live) => showKeys(card, live.longest_lines, live.waiters, "No requests are waiting."),
-  "#holders": (card, live) => showKeys(card, live.oldest_holders, live.held_keys, "No keys are held."),
+  "#holders": (card, live) => showKeys(card, live.oldest_holders, live.locks, "No keys are held."),
 };
 
 /** The time of the figures on the page, by the browser's clock. */
