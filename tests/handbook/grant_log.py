@@ -224,16 +224,24 @@ def crash_a_plain_server(processes, record):
         ticket, second = acquire(record, new, "new.py", [KEY])
         while_both_work = time.time()
         second.release(ticket)
+        for _ in range(LATER_LOCK_COUNT):
+            ticket, later = acquire(record, new, "new.py", [KEY])
+            later.release(ticket)
         kept.abandon()
-        eventually(expect_logged, logs[1].read_text, "a lock has ended", second)
+        eventually(expect_logged, logs[1].read_text, "a lock has ended", later)
 
     # The oracle can't judge this timeline, since it assumes that a key has one lock at a time.
     paths = write_logs(processes.directory / "crash", ["".join(log.read_text() for log in logs)])
     rows = history(KEY, paths, at=while_both_work, limit=2)
-    assert [row["row"] for row in rows] == ["gap", "lock", "gap", "lock", "gap"], rows
+    assert [row["row"] for row in rows[:4]] == ["gap", "lock", "gap", "lock"], rows
     assert row_of(first, rows)["name"] == "old.py", rows
     assert not row_of(first, rows).keys() & {"ended", "ended_before", "how"}, rows
     assert row_of(second, rows)["name"] == "new.py", rows
+
+    # The later locks fill the default limit, but the first holder may still be working.
+    rows = history(KEY, paths, limit=None)
+    assert [row["row"] for row in rows[:5]] == ["gap", "lock", "gap", "more", "lock"], rows
+    assert rows[1] == row_of(first, rows), rows
 
 
 def run(scenario, **options):

@@ -29,6 +29,9 @@ from ticketing import TicketingError
 RUN_COUNT = 2
 # One key begins with another, so that a search for a part of a key would find false rows.
 KEYS = ("billing/close", "billing/close-2", "payroll/run")
+# One worker takes this key without a pause, so that the default limit covers only milliseconds.
+BUSY_KEY = "billing/busy"
+BUSY_WORK_SECONDS = 0.003
 APPLICATION = "accounts"
 WORKER_COUNT = 4
 WAIT_SECONDS = 5
@@ -44,7 +47,11 @@ LOCK_COUNT_BETWEEN_FAULTS = 30
 # Long enough for an election, and for a time that is late without a mark to be wrong.
 OUTAGE_SECONDS = (1.5, 2.2)
 QUESTION_COUNT_PER_COLLECTION = 6
-LIMITS = (1, 2, 3, 10, 10, 50)
+# `None` leaves the limit to the command.
+LIMITS = (None, None, None, 1, 2, 50)
+LIMIT_DEFAULT = 10
+# By how much a wrong clock is slow or fast.
+SKEW_SECONDS = (1, 1, 3, 60)
 LIMIT_FOR_ALL = 10_000
 PIECE_COUNT = 6
 LISTED_SHARE_MIN = 2 / 3
@@ -106,7 +113,9 @@ def write_logs(directory, texts):
 
 def history(key, paths, *, at=None, limit=LIMIT_FOR_ALL):
     """Return the rows of a timeline."""
-    command = ["ticketing-server", "history", key, "--json", "--limit", str(limit)]
+    command = ["ticketing-server", "history", key, "--json"]
+    if limit:
+        command += ["--limit", str(limit)]
     if at:
         command += ["--at", datetime.datetime.fromtimestamp(at, datetime.UTC).isoformat()]
 
@@ -135,15 +144,33 @@ def work(cluster, record, name, dice, is_over):
                 hold.release(ticket)
 
 
+def hurry(cluster, record, is_over):
+    """Take the busy key again and again until the run is over."""
+    with cluster.broker(client_name="busy.py") as broker:
+        while not is_over.is_set():
+            try:
+                ticket, hold = record.acquire(
+                    broker, "busy.py", [BUSY_KEY], wait=WAIT_SECONDS, lease=LEASE_SECONDS
+                )
+            except TicketingError as error:
+                assert error.retryable, error
+                continue
+
+            time.sleep(BUSY_WORK_SECONDS)
+            hold.release(ticket)
+
+
 @contextlib.contextmanager
-def load(cluster, record, seed):
+def load(cluster, record, seed, *, has_busy_key=False):
     """Let workers take locks during the `with` block."""
     is_over = threading.Event()
-    with concurrent.futures.ThreadPoolExecutor(WORKER_COUNT) as pool:
+    with concurrent.futures.ThreadPoolExecutor(WORKER_COUNT + 1) as pool:
         workers = [
             pool.submit(work, cluster, record, name, random.Random(f"{seed} {name}"), is_over)
             for name in (f"w{index}/job.py" for index in range(WORKER_COUNT))
         ]
+        if has_busy_key:
+            workers.append(pool.submit(hurry, cluster, record, is_over))
         try:
             yield
         finally:
@@ -154,10 +181,11 @@ def load(cluster, record, seed):
 
 def wait_for_locks(record):
     """Wait until the workers have had some more locks."""
-    count = len(record.holds) + LOCK_COUNT_BETWEEN_FAULTS
+    start = len(record.holds)
 
     def expect_count():
-        assert len(record.holds) >= count, "the workers get no locks"
+        count = sum(BUSY_KEY not in hold.keys for hold in record.holds[start:])
+        assert count >= LOCK_COUNT_BETWEEN_FAULTS, "the workers get no locks"
 
     eventually(expect_count)
 
@@ -200,7 +228,7 @@ def run_cluster(seed, directory):
         cluster = LoggedCluster(
             processes, is_durable=seed % 2 == 1, TICKETING_LOG_GRANTS="billing/,payroll/"
         )
-        with load(cluster, record, seed):
+        with load(cluster, record, seed, has_busy_key=True):
             disturb(cluster, record, random.Random(seed))
     return record, [cluster.log(slot) for slot in SLOTS]
 
@@ -227,9 +255,21 @@ def merge(logs):
     return "".join(line for *_, line in sorted(lines))
 
 
+def skew(logs, dice):
+    """Return the logs as they would be if the first node's clock were wrong."""
+    offset = datetime.timedelta(seconds=dice.choice([-1, 1]) * dice.choice(SKEW_SECONDS))
+
+    def shift(stamp):
+        return (datetime.datetime.fromisoformat(stamp[0]) + offset).strftime("%Y-%m-%dT%T.%fZ")
+
+    return [TIMESTAMP.sub(shift, logs[0]), *logs[1:]]
+
+
 def collect(logs, dice):
     """Return the ways in which the logs may reach an operator, each as the texts of its files."""
     return {
+        "wrong-clock": skew(dice.sample(logs, len(logs)), dice),
+        "wrong-clock-of-two": skew(dice.sample(logs, 2), dice),
         "all": logs,
         "one-lost": dice.sample(logs, len(logs) - 1),
         "rotated": rotate(logs, dice),
@@ -246,23 +286,26 @@ def choose_questions(record, dice):
     yield dice.choice(KEYS), None, dice.choice(LIMITS)
 
     for index in range(QUESTION_COUNT_PER_COLLECTION):
-        hold = dice.choice(record.holds)
+        key = dice.choice([*KEYS, BUSY_KEY])
+        hold = dice.choice([hold for hold in record.holds if key in hold.keys])
         if index % 2:
             at = dice.uniform(hold.received, min(hold.endings.values()))
         else:
             at = dice.uniform(record.holds[0].asked - 1, record.holds[-1].received + 1)
-        yield dice.choice(hold.keys), at, dice.choice(LIMITS)
+        yield key, at, dice.choice(LIMITS)
 
 
 def question(record, logs, directory, dice, counts):
     """Ask about each collection of the logs. Yield a kind and a report for each fault."""
-    oracles = {key: Oracle(record, key) for key in KEYS}
+    oracles = {key: Oracle(record, key) for key in (*KEYS, BUSY_KEY)}
     for collection, texts in collect(logs, dice).items():
         paths = write_logs(directory / collection, texts)
         lines = lines_by_token(texts)
         for key, at, limit in choose_questions(record, dice):
             rows = history(key, paths, at=at, limit=limit)
-            for kind, fault in oracles[key].faults(rows, lines, at=at, limit=limit):
+            for kind, fault in oracles[key].faults(
+                rows, lines, at=at, limit=limit or LIMIT_DEFAULT
+            ):
                 yield kind, f"{collection}, {key}, at {at}, limit {limit}: {fault}"
 
             counts.update(timelines=1, rows=len(rows))

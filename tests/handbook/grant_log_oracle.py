@@ -1,8 +1,9 @@
 """Judges a timeline of `ticketing-server history` by what the clients really held.
 
 A timeline is wrong if a real lock in its range is neither listed nor inside a gap, if a row is
-false, or if a time is over a second late without saying "before". All times here are seconds since
-1970. A client can't see the instant of a grant or an end, so it records bounds for both.
+false, or if a time is over a second late without saying so. It must not hide the holder or name
+a wrong one, unless it says that the holder is uncertain. All times here are seconds since 1970.
+A client can't see the instant of a grant or an end, so it records bounds for both.
 """
 
 import bisect
@@ -118,6 +119,11 @@ def locks(rows):
     return [row for row in rows if row["row"] == "lock"]
 
 
+def is_uncertain(rows):
+    """Return whether a timeline says that the holder is uncertain."""
+    return any("uncertain" in row for row in rows)
+
+
 def lines_by_token(texts):
     """Return all lines of these logs that mention each token, as one text for each token."""
     lines = collections.defaultdict(str)
@@ -149,6 +155,8 @@ class Oracle:
             yield from self._false_times(row)
         yield from self._false_shape(rows, limit)
         yield from self._missing_locks(rows, at)
+        if at and not is_uncertain(rows):
+            yield from self._false_holder(rows, at)
 
     def _bounds(self, token):
         """Return the earliest and latest time of a grant, and the latest time of its end.
@@ -208,18 +216,36 @@ class Oracle:
         ]:
             if not (text := row.get(event) or row.get(f"{event}_before")):
                 continue
-            shown = seconds(text)
+            shown = seconds(row.get(f"{event}_latest", text))
             if shown + ROUNDING_SECONDS < earliest:
                 yield "false", f"{event} is {earliest - shown:.3f} s too early: {row}"
+            shown = seconds(row.get(f"{event}_earliest", text))
             if event in row and self.record.is_late(shown, latest):
                 yield "late", f"{event} is {shown - latest:.3f} s late: {row}"
+
+    def _false_holder(self, rows, at):
+        """Check the answer against the lock that certainly had the key at this time."""
+        holder = self.holder(at)
+        # A line can be written late without a mark if the whole machine stalls.
+        is_near_stall = any(
+            start - LATE_SECONDS_MAX < at < end + LATE_SECONDS_MAX
+            for start, end in self.record.stalls
+        )
+        if not holder or is_near_stall:
+            return
+
+        for row in locks(rows):
+            granted = seconds(row.get("granted") or row["granted_before"])
+            is_named = "ended" in row and granted + ROUNDING_SECONDS <= at < seconds(row["ended"])
+            if is_named and int(row["token"]) != holder.token:
+                yield "wrong", f"the holder was {holder}: {row}"
 
     def _false_shape(self, rows, limit):
         if not rows or "lock" in (rows[0]["row"], rows[-1]["row"]):
             yield "shape", "the record's ends aren't marked"
         if len({row["token"] for row in locks(rows)}) < len(locks(rows)):
             yield "shape", "a lock is listed twice"
-        if len(locks(rows)) < limit * sum(row["row"] == "more" for row in rows):
+        if len(locks(rows)) < limit and any(row["row"] == "more" for row in rows):
             yield "shape", "there are more locks, but the limit isn't reached"
 
         for row, following in itertools.pairwise(rows):
@@ -237,14 +263,15 @@ class Oracle:
                 if low > high or any(low < token < high for token in self.tokens):
                     yield "missing", f"{high} wasn't the next lock after {low}, and there's no gap"
 
-        low = shown[0] if shown and rows[0]["row"] == "more" else -math.inf
-        high = shown[-1] if shown and rows[-1]["row"] == "more" else math.inf
-        due = [token for token in unlisted if low < token < high]
+        # A `more` row stands for the locks between the two that are listed around it.
+        due = unlisted
+        for index in (index for index, row in enumerate(rows) if row["row"] == "more"):
+            low = max((int(row["token"]) for row in locks(rows[:index])), default=-math.inf)
+            high = min((int(row["token"]) for row in locks(rows[index:])), default=math.inf)
+            due = [token for token in due if not low < token < high]
 
-        # The limit may only hide the holder if its line can have been written after that time.
         holder = self.holder(at) if at else None
-        is_hidden = holder and holder.token in unlisted
-        if is_hidden and (holder.token < high or self.record.is_late(at, holder.received)):
+        if holder and holder.token in unlisted and not is_uncertain(rows):
             due.append(holder.token)
 
         gaps = [

@@ -77,12 +77,17 @@ impl Writer {
     /// Logs the oldest records, and returns whether there may be more.
     fn log_some(&mut self) -> bool {
         let Self { shared, run, records, lateness } = self;
+        let taken_at = boot_time();
         log::count_dropped(shared.take_grants(GRANT_LINE_COUNT_PER_TURN_MAX, records));
         let is_full = records.len() == GRANT_LINE_COUNT_PER_TURN_MAX;
 
         for mut record in records.drain(..) {
             record.is_late |= lateness.check(boot_time(), false);
             log_one(&record, run);
+        }
+
+        if !is_full {
+            lateness.catch_up(taken_at);
         }
         is_full
     }
@@ -91,24 +96,30 @@ impl Writer {
 /// Knows when lines may be about events that happened much earlier. Its times are those of
 /// [`boot_time`], so that a suspended machine counts as a stall.
 struct Lateness {
-    checked_at: Duration,
+    /// When the engine last had no records left. Every record that it has now is younger.
+    caught_up_at: Duration,
     late_until: Duration,
 }
 
 impl Lateness {
     fn new(now: Duration, is_leaderless: bool) -> Self {
-        let mut lateness = Self { checked_at: now, late_until: now };
+        let mut lateness = Self { caught_up_at: now, late_until: now };
         lateness.check(now, is_leaderless);
         lateness
     }
 
     /// Returns whether a line that is written `now` is late.
     fn check(&mut self, now: Duration, is_leaderless: bool) -> bool {
-        if is_leaderless || now > self.checked_at + GRANT_LOG_STALL_TIME_MIN {
+        if is_leaderless || now > self.caught_up_at + GRANT_LOG_STALL_TIME_MIN {
             self.late_until = now + GRANT_LOG_LATE_TIME;
         }
-        self.checked_at = now;
         now < self.late_until
+    }
+
+    /// Notes that all records from before `time` have been logged.
+    fn catch_up(&mut self, time: Duration) {
+        self.check(time, false);
+        self.caught_up_at = time;
     }
 }
 
@@ -160,6 +171,16 @@ mod tests {
         ] {
             let now = Duration::from_millis(milliseconds);
             assert_eq!(lateness.check(now, is_leaderless), is_late, "at {now:?}");
+            lateness.catch_up(now);
+        }
+    }
+
+    #[test]
+    fn lines_are_late_behind_a_backlog_even_if_no_pause_is_long() {
+        let mut lateness = Lateness::new(Duration::ZERO, false);
+        for milliseconds in (0..4_000).step_by(100) {
+            let now = Duration::from_millis(milliseconds);
+            assert_eq!(lateness.check(now, false), milliseconds > 500, "at {now:?}");
         }
     }
 

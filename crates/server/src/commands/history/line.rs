@@ -11,9 +11,16 @@ const TARGET_START: &str = "ticketing_server::";
 /// The length of a time in a text line, such as `2027-01-04T12:00:00.123456Z`.
 const TIME_SIZE_BYTES: usize = 27;
 
+const GRANTED: &str = "a lock was granted";
+const ENDED: &str = "a lock has ended";
+const FORCED: &str = "an operator has released a lock";
+
 pub(super) enum Line {
     Numbered(NumberedLine),
     Forced(ForcedRelease),
+    /// All or part of a line of the other two kinds, which was cut, wrapped or changed.
+    Damaged,
+    Other,
 }
 
 /// A line of the log of grants.
@@ -31,7 +38,7 @@ pub(super) enum Event {
     Ended { how: String },
 }
 
-/// When a line was written. Of two moments, the smaller one is closer to the event.
+/// When a line was written.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Moment {
     pub(super) time: Time,
@@ -40,10 +47,6 @@ pub(super) struct Moment {
 }
 
 impl Moment {
-    pub(super) const fn before(time: Time) -> Self {
-        Self { time, is_late: true }
-    }
-
     /// The event's time, if it is known.
     pub(super) fn exact(self) -> Option<Time> {
         (!self.is_late).then_some(self.time)
@@ -58,8 +61,12 @@ pub(super) struct ForcedRelease {
 }
 
 impl Line {
-    /// Returns `None` for any other line, and for a damaged one.
-    pub(super) fn parse(text: &str, key: &str) -> Option<Self> {
+    pub(super) fn parse(text: &str, key: &str) -> Self {
+        let unparsed = || if has_traces(text) { Self::Damaged } else { Self::Other };
+        Self::parse_whole(text, key).unwrap_or_else(unparsed)
+    }
+
+    fn parse_whole(text: &str, key: &str) -> Option<Self> {
         let fields = Fields::parse(text)?;
         let time = || Time::parse(fields.text("timestamp")?).ok();
         let token = || fields.value("token");
@@ -75,13 +82,22 @@ impl Line {
                 let event = if is_wanted { Some((token()?, fields.event()?)) } else { None };
                 Some(Self::Numbered(NumberedLine { run, number, moment, event }))
             }
-            (log_targets::ADMIN_OPERATOR, "an operator has released a lock") => {
+            (log_targets::ADMIN_OPERATOR, FORCED) => {
                 let operator = fields.operator();
                 Some(Self::Forced(ForcedRelease { token: token()?, time: time()?, operator }))
             }
-            _ => None,
+            _ => Some(Self::Other),
         }
     }
+}
+
+/// Whether a line has the target or a message of a wanted line, or was cut within that target.
+fn has_traces(text: &str) -> bool {
+    // A pager marks the cut with one of these characters.
+    let target =
+        text.rsplit_once("INFO ").map(|(_, it)| it.trim_end().trim_end_matches(['>', '…']));
+    target.is_some_and(|start| log_targets::GRANTS.starts_with(start))
+        || [log_targets::GRANTS, GRANTED, ENDED, FORCED].iter().any(|trace| text.contains(trace))
 }
 
 /// The fields of a line, by the names that they have in JSON.
@@ -108,10 +124,13 @@ impl Fields {
 
         let fields = [("timestamp", time), ("target", target), ("message", message)];
         let mut fields = Map::from_iter(fields.map(|(name, value)| (name.into(), value.into())));
-        while let Some((name, tail)) = rest.split_once('=') {
+        while !rest.is_empty() {
+            // A name with a space means that another line has been joined to this one.
+            let (name, tail) =
+                rest.trim_start().split_once('=').filter(|it| !it.0.contains(' '))?;
             let value;
             (value, rest) = split_value(tail)?;
-            fields.insert(name.trim_start().into(), value.into());
+            fields.insert(name.into(), value.into());
         }
         Some(Self(fields))
     }
@@ -129,12 +148,12 @@ impl Fields {
 
     fn event(&self) -> Option<Event> {
         match self.text("message")? {
-            "a lock was granted" => Some(Event::Granted(ClientFields {
+            GRANTED => Some(Event::Granted(ClientFields {
                 client: self.value("client"),
                 application: self.value("application"),
                 name: self.value("name"),
             })),
-            "a lock has ended" => Some(Event::Ended { how: self.value("how")? }),
+            ENDED => Some(Event::Ended { how: self.value("how")? }),
             _ => None,
         }
     }

@@ -1,6 +1,9 @@
 //! `ticketing-server history`: shows who held a key, using saved logs.
 
+mod clocks;
+mod format;
 mod line;
+mod locks;
 mod record;
 #[cfg(test)]
 mod tests;
@@ -9,7 +12,6 @@ mod timeline;
 
 use crate::commands::locks::{json_lines, parse_key};
 use crate::commands::output::{print_list, print_warnings};
-use crate::log_targets;
 use line::Line;
 use record::{Numbering, Record};
 use std::fs::File;
@@ -20,7 +22,7 @@ use std::process::ExitCode;
 use ticketing_auth::{visible, visible_path};
 use time::Time;
 
-/// Longer lines are ignored, to bound memory use. The server's own lines are much shorter.
+/// Longer lines aren't read, to bound memory use. The server's own lines are much shorter.
 const LINE_SIZE_BYTES_MAX: u64 = 64 * 1024;
 
 #[derive(clap::Args)]
@@ -35,7 +37,8 @@ pub(crate) struct Arguments {
     /// '2027-01-04 13:00 +01:00' or 2027-01-04T12:00:00.250Z.
     #[arg(long, value_name = "TIME", value_parser = Time::parse)]
     at: Option<Time>,
-    /// Show this many locks or, with --at, this many on each side of that time.
+    /// Show this many locks or, with --at, this many on each side of that time. Locks that may
+    /// overlap those are shown too.
     #[arg(long, value_name = "COUNT", default_value = "10", value_parser = parse_limit)]
     limit: NonZeroUsize,
     /// Print a line of JSON for each lock and each gap.
@@ -52,6 +55,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<ExitCode, Box<dyn std::error:
     let mut record = Record::new(at.unwrap_or(Time::MAX), limit.get());
 
     let mut has_grants = false;
+    let mut has_damage = false;
     for path in files {
         let is_stdin = path == Path::new("-");
         let name = if is_stdin { "standard input".to_owned() } else { visible_path(path) };
@@ -59,16 +63,20 @@ pub(crate) fn run(arguments: &Arguments) -> Result<ExitCode, Box<dyn std::error:
             true => read(io::stdin().lock(), key, &mut record),
             false => File::open(path).and_then(|it| read(BufReader::new(it), key, &mut record)),
         };
-        let content = result.map_err(|error| format!("cannot read {name}: {error}"))?;
+        let (content, damaged_count) =
+            result.map_err(|error| format!("cannot read {name}: {error}"))?;
 
         has_grants |= matches!(content, Content::Grants | Content::MixedGrants);
-        print_warnings(content.warning().map(|warning| format!("{name} {warning}")).as_slice());
+        has_damage |= damaged_count > 0;
+        let warnings = content.warning().map(str::to_owned).into_iter();
+        let warnings = warnings.chain((damaged_count > 0).then(|| damage_warning(damaged_count)));
+        print_warnings(&warnings.map(|warning| format!("{name} {warning}")).collect::<Vec<_>>());
     }
 
     if !has_grants {
         return Err("found no lines about grants that this command can read".into());
     }
-    if record.locks.is_empty() {
+    if record.locks.is_empty() && !has_damage {
         print_warnings(&[format!(
             "these logs contain no lock of the key {}; check its spelling, and that it began with \
              one of the prefixes in TICKETING_LOG_GRANTS",
@@ -77,8 +85,18 @@ pub(crate) fn run(arguments: &Arguments) -> Result<ExitCode, Box<dyn std::error:
     }
 
     let rows = timeline::rows(&record);
-    print_list(&if *json { json_lines(&rows)? } else { timeline::text(&rows, *at) })?;
+    print_list(&if *json { json_lines(&rows)? } else { format::text(&rows, *at) })?;
     Ok(ExitCode::SUCCESS)
+}
+
+/// The warning that follows the name of a file with `count` unreadable lines.
+fn damage_warning(count: u64) -> String {
+    format!(
+        "has {count} line{} that could not be read, so locks may be missing; export the server's \
+         lines whole, one per line and not wrapped in JSON or CSV, as `journalctl --output cat` \
+         does",
+        if count == 1 { "" } else { "s" }
+    )
 }
 
 /// What a file has turned out to contain.
@@ -107,14 +125,10 @@ impl Content {
     /// The warning that follows the file's name.
     const fn warning(self) -> Option<&'static str> {
         Some(match self {
-            Self::Grants => return None,
+            Self::Grants | Self::UnreadableGrants => return None,
             Self::MixedGrants => {
                 "has lines from version 0.1.12 that are out of order or from several nodes, so you \
                  will see extra gaps; pass each node's log as a separate file, oldest line first"
-            }
-            Self::UnreadableGrants => {
-                "has lines about grants that were changed, for example by wrapping them in JSON \
-                 or CSV; export only the server's own lines, as `journalctl --output cat` does"
             }
             Self::Utf16 => {
                 "is encoded as UTF-16; convert it to UTF-8, for example with `iconv -f UTF-16 -t \
@@ -129,31 +143,37 @@ impl Content {
     }
 }
 
-/// Adds a file's lines to `record`. Lines that can't be parsed are skipped, so they show as gaps.
-fn read(mut file: impl BufRead, key: &str, record: &mut Record) -> io::Result<Content> {
+/// Adds a file's lines to `record`. Also returns how many lines were damaged or too long. Those are
+/// skipped, so they show as gaps.
+fn read(mut file: impl BufRead, key: &str, record: &mut Record) -> io::Result<(Content, u64)> {
     let mut content = Content::of_start(file.fill_buf()?);
     let mut numbering = Numbering::default();
+    let mut damaged_count = 0;
 
     let mut bytes = Vec::new();
     while file.by_ref().take(LINE_SIZE_BYTES_MAX).read_until(b'\n', &mut bytes)? > 0 {
-        if bytes.len() as u64 == LINE_SIZE_BYTES_MAX && !bytes.ends_with(b"\n") {
+        let line = if bytes.len() as u64 == LINE_SIZE_BYTES_MAX && !bytes.ends_with(b"\n") {
             file.skip_until(b'\n')?;
-            bytes.clear();
-        }
+            Line::Damaged
+        } else {
+            Line::parse(&String::from_utf8_lossy(&bytes), key)
+        };
+        bytes.clear();
 
-        let text = String::from_utf8_lossy(&bytes);
-        match Line::parse(&text, key) {
-            Some(Line::Numbered(line)) => {
+        match line {
+            Line::Numbered(line) => {
                 record.add(line, &mut numbering);
                 content = if numbering.is_mixed() { Content::MixedGrants } else { Content::Grants };
             }
-            Some(Line::Forced(release)) => record.add_forced(release),
-            None if content == Content::NoGrants && text.contains(log_targets::GRANTS) => {
-                content = Content::UnreadableGrants;
-            }
-            None => {}
+            Line::Forced(release) => record.add_forced(release),
+            Line::Damaged => damaged_count += 1,
+            Line::Other => {}
         }
-        bytes.clear();
     }
-    Ok(content)
+
+    Ok(match content {
+        Content::Utf16 | Content::Binary => (content, 0),
+        Content::NoGrants if damaged_count > 0 => (Content::UnreadableGrants, damaged_count),
+        _ => (content, damaged_count),
+    })
 }

@@ -1,12 +1,13 @@
 //! What the logs say about one key: its locks, and where no line is missing.
 
+use super::clocks::Sightings;
 use super::line::{Event, ForcedRelease, Moment, NumberedLine};
 use super::time::Time;
 use crate::monitoring::client_fields::ClientFields;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashSet};
 
-/// How many locks, forced releases and stretches are kept on each side of the wanted time, beyond
-/// the number of locks to show. The spare locks may move closer once another node's log is read.
+/// How many locks, forced releases, stretches and spans are kept on each side of the wanted time,
+/// beyond the number of locks to show. The spare locks may move closer once another log is read.
 const SPARE_COUNT: usize = 4_096;
 
 /// The lines that were read so far. Whatever it forgets to save memory is shown as a gap.
@@ -18,6 +19,7 @@ pub(super) struct Record {
     pub(super) forced: BTreeMap<u64, ForcedRelease>,
     /// By process and first number. Two stretches of one process never touch.
     stretches: BTreeMap<(Process, u64), Stretch>,
+    spans: BTreeMap<Process, Span>,
     line_count: u64,
 }
 
@@ -29,13 +31,24 @@ pub(super) struct Window {
 }
 
 /// One lock, merged from the lines of all nodes.
+#[derive(Default)]
 pub(super) struct Lock {
-    pub(super) granted: Moment,
-    /// When and how the lock ended.
-    pub(super) end: Option<(Moment, String)>,
+    pub(super) granted: Sightings,
+    pub(super) ended: Sightings,
+    /// How the lock ended.
+    pub(super) how: Option<String>,
     pub(super) who: ClientFields,
     /// The token of the lock that a stretch has directly before this one.
     pub(super) previous: Option<u64>,
+}
+
+/// The lowest and the highest fencing token of the key that one process has logged. These two locks
+/// are never forgotten, because they border on a restart, however many locks have followed it.
+pub(super) struct Span {
+    pub(super) first: u64,
+    pub(super) last: u64,
+    /// The time of the process's latest line about the key.
+    end: Time,
 }
 
 /// Lines of one process whose numbers rise by one, so none is missing between them.
@@ -96,12 +109,17 @@ impl Record {
             locks: BTreeMap::new(),
             forced: BTreeMap::new(),
             stretches: BTreeMap::new(),
+            spans: BTreeMap::new(),
             line_count: 0,
         }
     }
 
     pub(super) fn stretches(&self) -> impl Iterator<Item = &Stretch> {
         self.stretches.values()
+    }
+
+    pub(super) fn spans(&self) -> impl Iterator<Item = &Span> {
+        self.spans.values()
     }
 
     pub(super) fn add_forced(&mut self, release: ForcedRelease) {
@@ -117,7 +135,8 @@ impl Record {
 
         let key_line = event.map(|(token, event)| {
             let is_end = matches!(event, Event::Ended { .. });
-            self.add_event(token, event, moment);
+            self.add_event(token, event, moment, run);
+            self.add_to_span(process, token, moment.time);
             KeyLine { token, is_end }
         });
         let stretch = Stretch {
@@ -129,28 +148,42 @@ impl Record {
             last: key_line,
         };
         self.add_stretch(process, number, stretch);
-
-        let window = self.window;
-        window.trim(&mut self.locks, |lock| lock.granted.time);
-        window.trim(&mut self.stretches, |stretch| window.at.clamp(stretch.start, stretch.end));
+        self.trim();
     }
 
-    /// Keeps the earliest times, because a node can only learn of an event after it has happened.
-    fn add_event(&mut self, token: u64, event: Event, moment: Moment) {
-        let granted = Moment::before(moment.time);
-        let new = || Lock { granted, end: None, who: ClientFields::default(), previous: None };
-        let lock = self.locks.entry(token).or_insert_with(new);
+    fn trim(&mut self) {
+        let Self { window, locks, stretches, spans, .. } = self;
+        window.trim(stretches, |stretch| window.at.clamp(stretch.start, stretch.end));
+        window.trim(spans, |span| span.end);
 
+        if window.is_full(locks.len().saturating_sub(2 * spans.len())) {
+            let borders: HashSet<_> = spans.values().flat_map(|it| [it.first, it.last]).collect();
+            let kept: Vec<_> = borders.iter().filter_map(|it| locks.remove_entry(it)).collect();
+            window.trim(locks, |lock| lock.time_closest_to(window.at));
+            locks.extend(kept);
+        }
+    }
+
+    fn add_to_span(&mut self, process: Process, token: u64, time: Time) {
+        let new = Span { first: token, last: token, end: time };
+        let span = self.spans.entry(process).or_insert(new);
+        span.first = span.first.min(token);
+        span.last = span.last.max(token);
+        span.end = span.end.max(time);
+    }
+
+    fn add_event(&mut self, token: u64, event: Event, moment: Moment, run: Option<u64>) {
+        let lock = self.locks.entry(token).or_default();
         match event {
             Event::Granted(ClientFields { client, application, name }) => {
-                lock.granted = lock.granted.min(moment);
+                lock.granted.add(moment, run);
                 lock.who.client = lock.who.client.or(client);
                 lock.who.application = lock.who.application.take().or(application);
                 lock.who.name = lock.who.name.take().or(name);
             }
             Event::Ended { how } => {
-                lock.granted = lock.granted.min(granted);
-                lock.end = lock.end.take().into_iter().chain([(moment, how)]).min();
+                lock.ended.add(moment, run);
+                lock.how.get_or_insert(how);
             }
         }
     }
@@ -169,6 +202,15 @@ impl Record {
             }
             _ => drop(self.stretches.insert((process, number), stretch)),
         }
+    }
+}
+
+impl Lock {
+    fn time_closest_to(&self, at: Time) -> Time {
+        let granted = self.granted.first_time();
+        let ended = self.ended.first_time();
+        let start = granted.or(ended).unwrap_or(at);
+        at.min(ended.unwrap_or(start)).max(start)
     }
 }
 
@@ -196,13 +238,21 @@ impl Stretch {
 }
 
 impl Window {
+    const fn kept_count(self) -> usize {
+        self.limit.saturating_add(SPARE_COUNT)
+    }
+
+    const fn is_full(self, count: usize) -> bool {
+        count / 3 >= self.kept_count()
+    }
+
     /// Once `items` has grown large, removes those that are far from the wanted time.
     fn trim<K: Copy + Ord, V>(self, items: &mut BTreeMap<K, V>, time: impl Fn(&V) -> Time) {
-        let kept_count = self.limit.saturating_add(SPARE_COUNT);
-        if items.len() / 3 < kept_count {
+        if !self.is_full(items.len()) {
             return;
         }
 
+        let kept_count = self.kept_count();
         let mut order: Vec<_> = items.iter().map(|(key, item)| (time(item), *key)).collect();
         order.sort_unstable();
         let (earlier, later) = order.split_at(order.partition_point(|(time, _)| *time <= self.at));

@@ -11,6 +11,19 @@ pub(super) struct Time(Duration);
 impl Time {
     pub(super) const MAX: Self = Self(Duration::from_secs(UNIX_SECONDS_MAX));
 
+    pub(super) fn plus(self, duration: Duration) -> Self {
+        Self(self.0 + duration).min(Self::MAX)
+    }
+
+    pub(super) const fn minus(self, duration: Duration) -> Self {
+        Self(self.0.saturating_sub(duration))
+    }
+
+    /// Zero if `earlier` is later.
+    pub(super) const fn since(self, earlier: Self) -> Duration {
+        self.0.saturating_sub(earlier.0)
+    }
+
     /// Parses a date, a time of day and a zone. Seconds and their fractions are optional.
     pub(super) fn parse(text: &str) -> Result<Self, &'static str> {
         Self::read(text.trim()).ok_or(

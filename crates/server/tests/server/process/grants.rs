@@ -8,7 +8,7 @@ use std::fs;
 use std::io::{BufRead, BufReader};
 use std::sync::mpsc;
 use std::thread;
-use std::time::Duration;
+use std::time::{Duration, SystemTime};
 use tempfile::NamedTempFile;
 use ticketing_test_servers::Http;
 use ticketing_test_servers::frames::{acquire_set, release_set};
@@ -117,6 +117,58 @@ fn the_lines_after_a_pause_of_the_process_are_late() {
     let log = || fs::read_to_string(&file).expect("text");
     eventually("the lease expires", || log().contains("how=\"expired\""));
     assert!(log().contains("how=\"expired\" number=2 late=true"), "{}", log());
+}
+
+#[test]
+fn the_lines_of_a_backlog_are_late_on_a_throttled_server() {
+    /// With 16 keys each, these nearly fill the engine's buffer.
+    const SET_COUNT: u64 = 500;
+    /// Too short to count as a pause of the process.
+    const THROTTLE_TIME: Duration = Duration::from_millis(250);
+
+    // If the machine stalls this test, the server may work its backlog off in time.
+    eventually("a line is written over a second after its grant", || {
+        let file = NamedTempFile::new().expect("a file");
+        let arguments = ["--log=off", "--log-format=json", "--log-grants=k"];
+        let server = Server::start_logging(&arguments, file.reopen().expect("it exists"));
+        let mut client = Client::open(server.address());
+
+        let set = |number| {
+            let keys: Vec<_> = (10..26).map(|key| format!("k{number}-{key}")).collect();
+            acquire_set(number, 0, 250, &keys.iter().map(String::as_str).collect::<Vec<_>>())
+        };
+        client.send(&(1..=SET_COUNT).flat_map(set).collect::<Vec<_>>());
+        (0..SET_COUNT).for_each(|_| assert!(matches!(client.receive(), Reply::GrantedSet { .. })));
+        let late_from = SystemTime::now() + Duration::from_secs(1);
+
+        while SystemTime::now() < late_from {
+            server.while_stopped(|| thread::sleep(THROTTLE_TIME));
+            thread::sleep(Duration::from_millis(20));
+        }
+        server.stop();
+
+        let log = fs::read_to_string(&file).expect("text");
+        let lines = log.lines().map(|line| serde_json::from_str::<Value>(line).expect(line));
+        let time = |line: &Value| humantime::parse_rfc3339(line["timestamp"].as_str()?).ok();
+        let late: Vec<_> = lines.filter(|line| time(line) > Some(late_from)).collect();
+        assert_eq!(late.iter().find(|line| line["late"] != true), None);
+        !late.is_empty()
+    });
+}
+
+#[test]
+fn history_blames_lines_that_it_cannot_read_instead_of_the_key() {
+    let (log, _) = log_after_locks(&["--log=off", "--log-grants=4"]);
+    let cut = |line: &str| format!("{}\n", line.split(" token=").next().unwrap_or_default());
+
+    let (code, _, errors) =
+        history(&["42", "-"], log.lines().map(cut).collect::<String>().as_bytes());
+    assert!(code == Some(0) && errors.contains("has 3 lines that could not be read"), "{errors}");
+    assert!(!errors.contains("spelling"), "{errors}");
+
+    let (code, _, errors) = history(&["42", "-"], log.replace('\n', " ").repeat(200).as_bytes());
+    assert!(code == Some(1) && errors.contains("has 1 line that could not be read"), "{errors}");
+    assert!(!errors.contains("TICKETING_LOG_GRANTS"), "{errors}");
 }
 
 #[test]

@@ -1,6 +1,9 @@
 //! Timelines of planted logs. `tests/handbook/grant_log.py` checks those of real servers.
 
+mod seeded;
+
 use super::*;
+use crate::log_targets;
 use serde_json::json;
 use std::fmt::Write as _;
 
@@ -52,14 +55,19 @@ fn objects(record: &Record) -> Vec<serde_json::Value> {
 }
 
 /// A timeline in short form: `1:05-<10` is token 1, from 12:05 until before 12:10. `[10-20]` is a
-/// gap, and `…` stands for more locks.
+/// gap, and `…` stands for more locks. `~` marks a disputed time, and `?` an uncertain holder.
 fn summary(record: &Record) -> String {
     let row = |row: &serde_json::Value| {
         let minute = |name: &str| row[name].as_str().map(|time| time[14..16].to_owned());
         let before = |name| minute(&format!("{name}_before")).map(|minute| format!("<{minute}"));
-        let time = |name| minute(name).or(before(name)).unwrap_or_default();
+        let mark = |name: &str, mark| if row.get(name).is_some() { mark } else { "" };
+        let time = |name| {
+            minute(name).or(before(name)).unwrap_or_default() + mark(&format!("{name}_latest"), "~")
+        };
         match (row["row"].as_str(), row["token"].as_str()) {
-            (Some("lock"), Some(token)) => format!("{token}:{}-{}", time("granted"), time("ended")),
+            (Some("lock"), Some(token)) => {
+                format!("{token}:{}-{}{}", time("granted"), time("ended"), mark("uncertain", "?"))
+            }
             (Some("gap"), None) => format!("[{}-{}]", time("from"), time("to")),
             (Some("more"), None) => "…".to_owned(),
             _ => panic!("{row}"),
@@ -97,15 +105,11 @@ fn a_gap_is_shown_wherever_no_process_has_logged_everything() {
 }
 
 #[test]
-fn the_earliest_time_counts_and_an_uncertain_one_is_marked() {
+fn a_late_time_is_marked_and_narrowed_down() {
     for (files, expected) in [
         (&["a8+1#1L a8-1#2L"][..], "[-08] 1:<08-<08 [-]"),
         (&["a8+1#1L a8-1#2L", "b2+1#1 b3-1#2"], "[-02] 1:02-03 [03-]"),
-        // The other node was stalled, and didn't notice.
-        (&["a4+1#1L", "b8+1#1"], "[-04] 1:<04- [08-]"),
         (&["a1*9#5 a8-1#6"], "[-01] 1:<01-08 [08-]"),
-        // A node whose clock is behind must not change the times of locks that it hasn't logged.
-        (&["a7+1#1 a7-1#2 a8+2#3", "b2+2#9"], "[-02] 2:02- [-07] 1:07-07 [-]"),
         // A node catches up on locks that are older than the other node's log.
         (
             &["a8+1#1L a8-1#2L a8+2#3L a8-2#4L a8+3#5L", "b4+3#5"],
@@ -117,15 +121,70 @@ fn the_earliest_time_counts_and_an_uncertain_one_is_marked() {
 }
 
 #[test]
+fn one_clock_does_not_outvote_two_and_a_disputed_time_is_marked() {
+    let (a, b) = ("a20+1#1 a22-1#2 a22+2#3 a24-2#4", "b20+1#1 b22-1#2 b22+2#3 b24-2#4");
+    let slow = "c18+1#1 c20-1#2 c20+2#3 c22-2#4";
+    let fast = "c22+1#1 c24-1#2 c24+2#3 c26-2#4";
+    for (files, expected) in [
+        (&[a, b][..], "[-20] 1:20-22 2:22-24 [24-]"),
+        (&[a, b, slow], "[-20] 1:20~-22~? 2:22~-24~? [22-]"),
+        (&[a, b, fast], "[-22] 1:20~-22~? 2:22~-24~ [24-]"),
+        // A log that is passed twice still has one vote.
+        (&[a, b, slow, slow], "[-20] 1:20~-22~? 2:22~-24~? [22-]"),
+        // Either clock may be wrong, so the times that only one node has logged are in doubt too.
+        (&[a, "c20+2#3"], "[-22] 1:20~-22~? 2:20~-24~? [22-]"),
+        (&["a24+1#1L", "b28+1#1"], "[-28] 1:<28-? [24-]"),
+    ] {
+        assert_eq!(ask(files, time("21"), 10), expected, "{files:?}");
+    }
+
+    let record = record_of(&[&log(a), &log(b), &log(slow)], KEY, time("21"), 1);
+    let text = format::text(&timeline::rows(&record), Some(time("21")));
+    assert!(text.contains("\n2027-01-04T12:20:00.000Z ±120.000s  "), "{text}");
+    assert!(text.contains("12:21:00.000Z; the holder is uncertain"), "{text}");
+    assert_eq!(objects(&record)[1]["granted_earliest"], "2027-01-04T12:18:00.000Z");
+}
+
+/// The lines of `count` locks that the run `b` grants and ends at this minute.
+fn short_locks(minute: u8, count: u64) -> String {
+    let lock = |n| format!(" b{minute}+{0}#{1} b{minute}-{0}#{2}", 100 + n, 2 * n - 1, 2 * n);
+    (1..=count).map(lock).collect()
+}
+
+#[test]
+fn the_limit_hides_no_lock_or_gap_that_may_overlap_the_rows_shown() {
+    // With the larger count, most of the short locks don't fit into memory.
+    for count in [30, 13_000] {
+        let restarted = format!("b13*0#0 {}", short_locks(14, count));
+        let last = format!("{}:14-14 [14-]", 100 + count);
+        for (first, expected) in [
+            // A crash, during a lock or after the last line.
+            ("a1+1#1 a2-1#2 a11+2#3 a12*9#4", "… 2:11- [12-13] …"),
+            ("a1+1#1 a2-1#2 a12*9#3", "… [12-13] …"),
+            // An unrelated server.
+            ("a1+1#1 a15-1#2", "[-01] 1:01-15 [-13] …"),
+        ] {
+            assert_eq!(ask(&[first, &restarted], Time::MAX, 1), format!("{expected} {last}"));
+        }
+    }
+
+    // Every lease from before the restart has run out.
+    let later = format!("b3*0#0 {}", short_locks(14, 3));
+    assert_eq!(ask(&["a1+1#1 a2-1#2", &later], Time::MAX, 1), "… 103:14-14 [14-]");
+    // The other node of a cluster has seen the lock end, although that line is lost.
+    assert_eq!(ask(&["a1+1#1", "b1+1#1 b8+2#3 b9+3#4"], Time::MAX, 1), "… 3:09- [09-]");
+}
+
+#[test]
 fn the_limit_applies_to_each_side_but_hides_no_lock_that_may_be_the_holder() {
     let calm = ["a1+1#1 a2-1#2 a3+2#3 a4-2#4 a5+3#5 a6-3#6 a7+4#7"];
-    assert_eq!(ask(&calm, time("3"), 1), "… 2:03-04 3:05-06 …");
+    assert_eq!(ask(&calm, time("3"), 1), "[-01] … 2:03-04 3:05-06 …");
     assert_eq!(ask(&calm, time("0"), 1), "[-01] 1:01-02 …");
-    assert_eq!(ask(&calm, Time::MAX, 2), "… 3:05-06 4:07- [07-]");
+    assert_eq!(ask(&calm, Time::MAX, 1), "… 4:07- [07-]");
     assert_eq!(ask(&calm, time("3"), usize::MAX), ask(&calm, Time::MAX, 4));
 
     let stalled = ["a1+1#1 a5-1#2L a5+2#3L a5-2#4L a5+3#5L a6-3#6 a7+4#7 a8-4#8 a9+5#9"];
-    assert_eq!(ask(&stalled, time("3"), 1), "[-01] 1:01-<05 2:<05-<05 3:<05-06 4:07-08 …");
+    assert_eq!(ask(&stalled, time("3"), 1), "[-01] 1:01-<05? 2:<05-<05? 3:<05-06? …");
 }
 
 #[test]
@@ -173,13 +232,35 @@ fn a_long_log_takes_bounded_memory_and_keeps_the_locks_around_the_time() {
     let log = log(&lines);
 
     for (at, expected) in [
-        (Time::MAX, "… 14999:58- 15000:59- [59-]"),
-        (time("0"), "… 253:00- [00-00] 254:00- [00-01] 255:01- [01-01] 256:01- …"),
+        (Time::MAX, "… [58-58] 14999:58- 15000:59- [59-]"),
+        (
+            time("0"),
+            "[-00] … [00-00] 253:00- [00-00] 254:00- [00-01] 255:01- [01-01] 256:01- [01-01] …",
+        ),
     ] {
         let record = record_of(&[&log], KEY, at, 2);
         assert_eq!(summary(&record), expected);
         assert!(record.locks.len().max(record.stretches().count()) < 10_000);
     }
+}
+
+#[test]
+fn the_time_for_a_log_of_one_key_grows_in_step_with_its_length() {
+    let seconds = |count: u64| {
+        // The lines of other keys are missing, so there is a gap after each lock.
+        let lines: String = (1..=count).map(|token| format!(" a1+{token}#{}", 2 * token)).collect();
+        let record = record_of(&[&log(&lines)], KEY, Time::MAX, usize::MAX);
+        let measure = |_| {
+            let start = crate::clock::boot_time();
+            assert_eq!(timeline::rows(&record).len() as u64, 2 * count + 1);
+            (crate::clock::boot_time() - start).as_secs_f64()
+        };
+        (0..5).map(measure).fold(f64::MAX, f64::min)
+    };
+
+    // Quadratic growth would give 10,000. The margin is for a busy machine.
+    let ratio = seconds(10_000) / seconds(100);
+    assert!(ratio < 2_500.0, "{ratio}");
 }
 
 const TEXT_START: &str = "2027-01-04T12:01:00.000250Z  INFO ticketing_server::net::observe::";
@@ -240,7 +321,7 @@ fn the_table_shows_who_forced_a_release_and_keeps_names_from_the_terminal() {
     }
 
     let record = record_of(&[&log], KEY, time("2"), 5);
-    let text = timeline::text(&timeline::rows(&record), Some(time("2")));
+    let text = format::text(&timeline::rows(&record), Some(time("2")));
     let expected = r"-- no complete record until T
 T  T  revoked by uid 0                      1      b\r@[::1]:7  a\n\u{202e}
 T  T  revoked by carol                      2      b\r@[::1]:7  a\n\u{202e}
@@ -274,7 +355,37 @@ fn a_damaged_line_is_a_gap_and_never_a_false_row() {
 }
 
 fn content(bytes: &[u8]) -> Content {
-    read(bytes, KEY, &mut Record::new(Time::MAX, 1)).expect("a slice can be read")
+    read(bytes, KEY, &mut Record::new(Time::MAX, 1)).expect("a slice can be read").0
+}
+
+#[test]
+fn lines_that_were_cut_wrapped_or_joined_are_counted_and_give_no_row() {
+    let text = |n| {
+        format!(
+            "{TEXT_START}grants: a lock was granted key={KEY:?} token={n} number={n} run=\"a\"\n"
+        )
+    };
+    let other = format!("{TEXT_START}expiries: x name=\"a lock was granted\" token=1\n");
+    let json = log("a1+1#1");
+    let cut = |line: &str, end: &str| format!("{}\n", &line[..line.find(end).expect(end)]);
+
+    for (damaged, count) in [
+        (other.clone(), 0),
+        (cut(&text(1), " number").repeat(3), 3),
+        (cut(&text(1), "n=\"a"), 1),
+        (cut(&text(1), "observe").replace('\n', ">\n"), 1),
+        (cut(&json, "\"target"), 1),
+        (text(1).replace(" token", "\n token"), 1),
+        ([text(1), text(2)].concat().replace('\n', " "), 1),
+        ([other, text(2)].concat().replace('\n', " "), 1),
+        (format!("[{}]", json.replace('\n', ",").repeat(2)), 1),
+        (format!("[{}]", json.replace('\n', ",").repeat(1_000)), 1),
+    ] {
+        let mut record = Record::new(Time::MAX, 1);
+        let (content, found) = read(damaged.as_bytes(), KEY, &mut record).expect("a slice");
+        assert_eq!((found, record.locks.len()), (count, 0), "{damaged}");
+        assert_eq!(content == Content::UnreadableGrants, count > 0, "{damaged}");
+    }
 }
 
 #[test]
