@@ -19,7 +19,7 @@ const REMEDY = /```js\n(async intercept.*?)```/s.exec(README)[1];
 
 /**
  * Starts a shop with one seat, whose buyers wait for `pay` between the check and the sale. Returns a
- * function that tries to buy the seat, and the warnings so far.
+ * function that tries to buy the seat, and the warnings and logged errors so far.
  */
 async function startShop(t, interceptor, pay) {
   const warnings = [];
@@ -41,7 +41,9 @@ async function startShop(t, interceptor, pay) {
   class Shop {}
   Module({ controllers: [Seats] })(Shop);
 
-  const application = await NestFactory.create(Shop, { logger: false, forceCloseConnections: true });
+  const errors = [];
+  const logger = { log() {}, warn() {}, error: (error) => errors.push(String(error)) };
+  const application = await NestFactory.create(Shop, { logger, forceCloseConnections: true });
   t.after(() => application.close());
   // The outer interceptor only works if the inner one returns an Observable.
   const outer = { intercept: (_context, next) => next.handle() };
@@ -49,38 +51,39 @@ async function startShop(t, interceptor, pay) {
   await application.listen(0, "127.0.0.1");
 
   const url = `${await application.getUrl()}/7`;
-  return { buy: async () => (await (await fetch(url, { method: "POST" })).json()).isYours, warnings };
+  return { buy: async () => (await fetch(url, { method: "POST" })).json(), warnings, errors };
 }
 
-test("an interceptor that returns next.handle() is warned at its first request", { timeout: PATIENCE_MS }, async (t) => {
-  const interceptor = {
-    intercept(_context, next) {
-      return this.broker.withLock("seat-7", { wait: 5, lease: 30 }, () => next.handle());
-    },
-  };
-  const payments = [];
-  const { buy, warnings } = await startShop(t, interceptor, () => new Promise((resolve) => payments.push(resolve)));
+test(
+  "an interceptor that returns next.handle() fails from its first request, and sells nothing",
+  { timeout: PATIENCE_MS },
+  async (t) => {
+    const interceptor = {
+      intercept(_context, next) {
+        return this.broker.withLock("seat-7", { wait: 5, lease: 30 }, () => next.handle());
+      },
+    };
+    const pay = t.mock.fn(() => sleep(PAYMENT_MS));
+    const { buy, warnings, errors } = await startShop(t, interceptor, pay);
 
-  const purchases = [];
-  while (purchases.length < BUYER_COUNT) {
-    purchases.push(buy());
-    while (payments.length < purchases.length) await sleep(5, undefined, { signal: t.signal });
+    assert.equal((await buy()).statusCode, 500);
+    assert.match(errors[0], /returned an Observable.*lastValueFrom.*of\(\).*has already run/);
+
+    const answers = await Promise.all(Array.from({ length: BUYER_COUNT }, buy));
     assert.deepEqual(
-      warnings.map(({ code }) => code),
-      ["TICKETING_WORK_UNFINISHED"],
+      answers.map(({ statusCode }) => statusCode),
+      Array(BUYER_COUNT).fill(500),
     );
-  }
-  assert.match(warnings[0].message, /"seat-7" returned an Observable.*lastValueFrom.*of\(\)/);
-
-  for (const finish of payments) finish();
-  assert.deepEqual(await Promise.all(purchases), Array(BUYER_COUNT).fill(true));
-});
+    assert.equal(pay.mock.callCount(), 0);
+    assert.deepEqual(warnings, []);
+  },
+);
 
 test("the README's interceptor sells the seat once, without a warning", { timeout: PATIENCE_MS }, async (t) => {
   const interceptor = new Function("lastValueFrom", "of", `return { ${REMEDY} };`)(lastValueFrom, of);
   const { buy, warnings } = await startShop(t, interceptor, () => sleep(PAYMENT_MS));
 
   const answers = await Promise.all(Array.from({ length: BUYER_COUNT }, buy));
-  assert.deepEqual(answers.sort(), [...Array(BUYER_COUNT - 1).fill(false), true]);
+  assert.deepEqual(answers.map(({ isYours }) => isYours).sort(), [...Array(BUYER_COUNT - 1).fill(false), true]);
   assert.deepEqual(warnings, []);
 });

@@ -1,6 +1,6 @@
 // The time for which a holder may rely on its lock.
 
-import { now, unseenSince, type Moment } from "./clock.js";
+import { moment, now, unseenSince, type Moment } from "./clock.js";
 import type { EndReason } from "./errors.js";
 import { SUSPENSION_MS_MIN } from "./limits.js";
 import type { Lock } from "./lock.js";
@@ -34,5 +34,19 @@ export class Lease {
   /** Explains the end of the lease. Only meaningful once `remainingMs` is 0. */
   get endReason(): EndReason {
     return { subject: `the lease of ${this.seconds} s`, remedy: "ask for a longer lease" };
+  }
+}
+
+/** A lease that the client has given up before its time. */
+export class EndedLease extends Lease {
+  readonly #reason: EndReason;
+
+  constructor(lock: Lock, reason: EndReason) {
+    super(lock, moment(), 0);
+    this.#reason = reason;
+  }
+
+  override get endReason(): EndReason {
+    return this.#reason;
   }
 }

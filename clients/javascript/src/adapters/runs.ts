@@ -2,7 +2,7 @@
 
 import type { Broker } from "../broker.js";
 import { Alarm } from "../clock.js";
-import { InsufficientLeaseError, InvalidInputError, leaseEnded } from "../errors.js";
+import { InsufficientLeaseError, leaseEnded } from "../errors.js";
 import { LEASE_SECONDS_MAX, TURN_MS_MAX } from "../limits.js";
 import { checkedTimes, TURN_MS, type AdapterOptions } from "../options.js";
 import type { Ticket } from "../ticket.js";
@@ -92,24 +92,4 @@ export class Runs {
 
 export function checkHeld(ticket: Ticket): void {
   if (ticket.remainingMs === 0) throw leaseEnded(ticket.endReason);
-}
-
-/**
- * Throws if a job returned a generator or an Observable. These only run when they are consumed, and
- * by then the lock has been released.
- */
-export function checkFinished(result: unknown): void {
-  if (/^\[object (Async)?Generator\]$/.test(Object.prototype.toString.call(result))) {
-    throw new InvalidInputError(
-      "the job returned a generator, whose body would run without the lock; iterate over it inside the job",
-    );
-  }
-
-  // RxJS marks an Observable with this method.
-  const mark = (Symbol as { observable?: symbol }).observable ?? "@@observable";
-  if (typeof (result as Record<string | symbol, unknown> | undefined)?.[mark] === "function") {
-    throw new InvalidInputError(
-      "the job returned an Observable, which would run without the lock; return lastValueFrom(observable)",
-    );
-  }
 }
