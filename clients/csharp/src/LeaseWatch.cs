@@ -41,7 +41,7 @@ namespace Ticketing
             {
                 if (!TryCancelOnOwnThread())
                 {
-                    end.Cancel();
+                    RunCallbacks();
                 }
 
                 // A token counts as cancelled before its callbacks run, so this only waits for the thread to start.
@@ -87,7 +87,7 @@ namespace Ticketing
         {
             if (!TryCancelOnOwnThread())
             {
-                ThreadPool.QueueUserWorkItem(_ => end.Cancel());
+                ThreadPool.QueueUserWorkItem(_ => RunCallbacks());
             }
         }
 
@@ -99,13 +99,44 @@ namespace Ticketing
         {
             try
             {
-                OwnThread.Start("lease", end.Cancel);
+                OwnThread.Start("lease", RunCallbacks);
                 return true;
             }
             catch (OutOfMemoryException)
             {
                 // The system allows no more threads.
                 return false;
+            }
+        }
+
+        /// <summary>
+        /// Cancels the token, which runs all of the program's callbacks. Logs their exceptions, which would otherwise end the process.
+        /// </summary>
+        private void RunCallbacks()
+        {
+            try
+            {
+                end.Cancel();
+            }
+            catch (AggregateException failures)
+            {
+                Warn(failures);
+            }
+        }
+
+        private void Warn(AggregateException failures)
+        {
+            try
+            {
+                string keys = Keys.Escaped(string.Join("\", \"", ticket.Keys));
+                foreach (Exception failure in failures.Flatten().InnerExceptions)
+                {
+                    Console.Error.WriteLine($"Ticketing: warning: a callback for the end of the lease on \"{keys}\" threw {failure}");
+                }
+            }
+            catch (Exception)
+            {
+                // A faulty writer must not end the process either.
             }
         }
 
