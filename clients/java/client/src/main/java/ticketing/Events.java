@@ -57,7 +57,7 @@ final class Events {
         thread.execute(() -> {
             try {
                 event.accept(listener);
-            } catch (RuntimeException | Error thrown) {
+            } catch (Exception | Error thrown) {
                 Thread current = Thread.currentThread();
                 current.getUncaughtExceptionHandler().uncaughtException(current, thrown);
             }

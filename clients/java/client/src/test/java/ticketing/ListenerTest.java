@@ -6,6 +6,7 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 import static ticketing.ScriptedServer.friendly;
 import static ticketing.ScriptedServer.occupied;
 
+import java.io.IOException;
 import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.BlockingQueue;
@@ -47,6 +48,30 @@ class ListenerTest {
         public void released(List<String> keys, ReleaseOutcome outcome, TicketingException error, Duration held) {
             calls.add("released " + keys + " " + outcome + " " + error);
             throw new IllegalStateException("an exception of the listener, which disturbs nothing");
+        }
+    }
+
+    /** Throws a checked exception without declaring it, as Kotlin code can. */
+    @SuppressWarnings("unchecked")
+    private static <E extends Exception> void throwUndeclared(Exception checked) throws E {
+        throw (E) checked;
+    }
+
+    @Test
+    void aCheckedExceptionOfTheListenerDisturbsNoCall() throws Exception {
+        BrokerListener faulty = new BrokerListener() {
+            @Override
+            public void acquireFailed(List<String> keys, TicketingException error, Duration waited) {
+                throwUndeclared(new IOException("an exception of the listener, which disturbs nothing"));
+            }
+        };
+
+        try (ScriptedServer server = ScriptedServer.single(friendly())) {
+            // A closed broker has no threads, and so calls the listener on the caller's thread.
+            Broker broker = Broker.connect(BrokerOptions.single(server.address()).withListener(faulty));
+            broker.close();
+
+            assertThrows(TicketingException.Closed.class, () -> broker.acquire("k", TIMES));
         }
     }
 
