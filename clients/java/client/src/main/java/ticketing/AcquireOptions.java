@@ -119,6 +119,15 @@ public final class AcquireOptions {
         return waitSeconds;
     }
 
+    /**
+     * The lease.
+     *
+     * @return the time after which the lock ends unless it is released or renewed
+     */
+    public Duration lease() {
+        return Duration.ofSeconds(leaseSeconds);
+    }
+
     int leaseSeconds() {
         return leaseSeconds;
     }

@@ -79,8 +79,18 @@ final class LongGrant extends Grant {
         lost.complete(null);
     }
 
-    /** The error for work that has outlasted this hold, which either reached {@code holdMax} or was lost earlier. */
+    /**
+     * The error for work that has outlasted this hold, which either reached {@code holdMax} or was lost earlier. If the
+     * hold is still running, Kotlin's {@code withLock} has stopped waiting for the work that its block returned.
+     */
     synchronized TicketingException.LeaseEnded leaseEnded() {
+        if (left() > 0) {
+            long leaseSeconds = TimeUnit.NANOSECONDS.toSeconds(leaseNanos);
+            return new TicketingException.LeaseEnded(
+                    "the wait of one lease (" + leaseSeconds + " s) for the block's result",
+                    "await the result inside the block, where the long hold covers it");
+        }
+
         boolean reachedMax = bound != null && lease.validBefore() - bound.validBefore() >= 0;
         return reachedMax
                 ? new TicketingException.LeaseEnded(
