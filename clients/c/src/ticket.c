@@ -149,6 +149,9 @@ static void report(completion *completion) {
 }
 
 ticketing_status ticketing_release_start(ticketing_ticket *ticket, ticketing_released callback, void *context) {
+    if (ticket == NULL) {
+        return TICKETING_NOT_HELD;
+    }
     if (callback == NULL) {
         return ticket_release(ticket, NULL);
     }

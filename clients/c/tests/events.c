@@ -1,6 +1,9 @@
 /* Tests of the listener. */
+#include <pthread.h>
+#include <signal.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/mman.h>
 
 #include "peers.h"
 
@@ -62,9 +65,47 @@ static void the_listener_gets_all_events(void **state) {
                                       "acquire_failed l: Closed\n");
 }
 
+/* Writing to this page is a fault, until the handler has run. */
+static char *guarded_page;
+static volatile sig_atomic_t fault_count;
+
+static void handle_fault(int number) {
+    (void)number;
+    fault_count++;
+    mprotect(guarded_page, 1, PROT_READ | PROT_WRITE);
+}
+
+static void crash(void *context, const ticketing_event *event) {
+    (void)event;
+    pthread_sigmask(SIG_BLOCK, NULL, context);
+    *(volatile char *)guarded_page = 1;
+}
+
+static void a_crash_in_a_callback_runs_the_handler_of_the_program(void **state) {
+    (void)state;
+    guarded_page = mmap(NULL, 1, PROT_NONE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
+    struct sigaction action = {.sa_handler = handle_fault};
+    struct sigaction before;
+    sigaction(SIGSEGV, &action, &before);
+
+    sigset_t blocked;
+    pair pair = connect_pair_with(crash, &blocked);
+    end(&pair);
+    sigaction(SIGSEGV, &before, NULL);
+    munmap(guarded_page, 1);
+
+    assert_int_equal(fault_count, 1);
+    const int faults[] = {SIGBUS, SIGFPE, SIGILL, SIGSEGV, SIGSYS, SIGTRAP};
+    for (size_t index = 0; index < sizeof faults / sizeof *faults; index++) {
+        assert_false(sigismember(&blocked, faults[index]));
+    }
+    assert_true(sigismember(&blocked, SIGINT) && sigismember(&blocked, SIGPIPE));
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_listener_gets_all_events),
+        cmocka_unit_test(a_crash_in_a_callback_runs_the_handler_of_the_program),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -125,8 +125,16 @@ static void a_callback_can_make_blocking_calls(void **state) {
     end(&pair);
 }
 
+static void a_null_ticket_holds_no_lock(void **state) {
+    (void)state;
+    assert_int_equal(ticketing_release(NULL), TICKETING_NOT_HELD);
+    assert_int_equal(ticketing_release_start(NULL, NULL, NULL), TICKETING_NOT_HELD);
+    assert_int_equal(ticketing_release_start(NULL, release_ended, NULL), TICKETING_NOT_HELD);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_null_ticket_holds_no_lock),
         cmocka_unit_test(a_failed_release_can_be_tried_again),
         cmocka_unit_test(releases_of_one_ticket_share_their_outcome),
         cmocka_unit_test(any_number_of_locks_can_be_released_at_once),
