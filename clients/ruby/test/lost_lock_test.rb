@@ -76,6 +76,10 @@ class LostLockTest < Minitest::Test
     assert_equal [Ticketing::LeaseEndedError, ""], outcome(method(:overrun), lease: 1)
   end
 
+  def test_a_late_block_that_raises_its_own_error_warns
+    assert_equal [KeyError, WARNING], outcome(proc { |ticket| overrun(ticket) || raise(KeyError) }, lease: 1)
+  end
+
   def test_no_warning_if_the_lease_runs_out_during_the_release
     tickets = Thread::Queue.new
     result = outcome(proc { |ticket| (tickets << ticket) && 7 }, lease: 1) do
