@@ -73,7 +73,8 @@ LOG_BACKLOG_COUNT_MAX: Final = 1024
 ADDRESS_COUNT_MAX: Final = 16
 
 #: A fork waits for a running DNS lookup until the lookup is this old. An older lookup is assumed to
-#: be waiting for the network, and so to hold no lock of the C library.
+#: be waiting for the network, and so to hold no lock of the C library. The same limit applies to a
+#: thread that is exiting.
 FORK_WAIT_SECONDS_MAX: Final = 2.0
 
 #: If the wall clock gains more than this on the monotonic one, the machine was suspended.

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import ctypes
 import hmac
 import multiprocessing
 import os
@@ -166,6 +167,27 @@ def fork_waits_for_a_step_of_tls() -> None:
     with Broker.from_env():
         assert began.wait(PATIENCE)
         in_fork(lambda: under_way and print("a step was under way"))
+
+
+def fork_waits_for_the_exit_of_a_closed_brokers_thread() -> None:
+    # Like OpenSSL's clean-up, this destructor runs after Python has finished with the thread.
+    libc = ctypes.CDLL(None)
+    key = ctypes.c_uint()
+    assert libc.pthread_key_create(ctypes.byref(key), libc.usleep) == 0
+    threads = []
+
+    class SlowExit(Listener):
+        def connected(self, address: str) -> None:
+            libc.pthread_setspecific(key, ctypes.c_void_p(300_000))
+            threads.append(threading.get_native_id())
+
+    with Broker.from_env(listener=SlowExit()) as closed:
+        closed.ready(PATIENCE)
+
+    if (child := os.fork()) == 0:
+        os._exit(0)
+    assert not os.access(f"/proc/self/task/{threads[0]}", os.F_OK)
+    os.waitpid(child, 0)
 
 
 def fork_during_a_look_up(flags: int, seconds: float, fork_wait_seconds: float) -> bool:

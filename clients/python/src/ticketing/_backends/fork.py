@@ -7,7 +7,8 @@ import os
 import sys
 import threading
 import traceback
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
+from time import sleep
 from typing import Final, TypeAlias
 
 from .._clocks import monotonic
@@ -16,6 +17,9 @@ from .._limits import FORK_WAIT_SECONDS_MAX
 #: Identifies a process by its id and its _Generation. Both are needed: a fork from C code, such as
 #: uWSGI's, skips Python's hooks, and a fork into a new PID namespace may get the same id.
 Process: TypeAlias = tuple[int, object]
+
+#: How often a fork checks whether an exiting thread is gone.
+_EXIT_POLL_SECONDS: Final = 0.0005
 
 
 class _Generation:
@@ -64,6 +68,7 @@ class ForkGuard:
 
     OpenSSL and getaddrinfo() run outside the interpreter's lock and have locks of their own. If a
     fork copied such a lock while it is held, the child's first handshake or look-up would hang.
+    Both also take locks while a thread that has used them exits.
     """
 
     def __init__(self) -> None:
@@ -73,6 +78,8 @@ class ForkGuard:
         self._look_up_ended = threading.Condition(self.step)
         #: When each running look-up began.
         self._look_ups: list[float] = []
+        #: The native ids of threads that may still be exiting, each with a deadline for forks.
+        self._exits: dict[int, float] = {}
 
     @contextlib.contextmanager
     def look_up(self) -> Iterator[None]:
@@ -88,13 +95,15 @@ class ForkGuard:
                 self._look_ups.remove(began)
                 self._look_up_ended.notify_all()
 
-    def let_fork_pass(self) -> None:
-        """Wait until a fork that has begun is done."""
+    def begin_exit(self) -> None:
+        """Wait until a fork that has begun is done, and make later forks wait for this thread."""
         with self._forking:
-            pass
+            now = monotonic()
+            self._exits = {thread: end for thread, end in self._exits.items() if now < end}
+            self._exits[threading.get_native_id()] = now + FORK_WAIT_SECONDS_MAX
 
     def before_fork(self) -> None:
-        """Wait for running TLS steps and lookups, then block new ones until after_fork().
+        """Wait for TLS steps, lookups and exiting threads, and block new ones until after_fork().
 
         TLS steps can continue while the fork is waiting for a lookup.
         """
@@ -107,6 +116,12 @@ class ForkGuard:
             if left <= 0:
                 break
             self._look_up_ended.wait(left)
+
+        # Before Python 3.13, join() returns before the C libraries have cleaned up after a thread.
+        # Only Linux shows when the thread is really gone.
+        for thread, end in self._exits.items():
+            while monotonic() < end and os.access(f"/proc/self/task/{thread}", os.F_OK):
+                sleep(_EXIT_POLL_SECONDS)
 
     def after_fork(self) -> None:
         """Let the parent's threads continue."""
@@ -121,6 +136,20 @@ def fork_guard() -> ForkGuard:
     """Return this process's ForkGuard, creating it on first use."""
     process = current_process()
     return _GUARDS.get(process) or _GUARDS.setdefault(process, ForkGuard())
+
+
+def guarded_thread(work: Callable[[], None], name: str) -> threading.Thread:
+    """Return an unstarted daemon thread whose exit never overlaps with a fork."""
+    creator = threading.get_native_id()
+
+    def run() -> None:
+        try:
+            work()
+        finally:
+            if threading.get_native_id() != creator:  # A greenlet has no native thread to exit.
+                fork_guard().begin_exit()
+
+    return threading.Thread(target=run, name=name, daemon=True)
 
 
 if hasattr(os, "register_at_fork"):

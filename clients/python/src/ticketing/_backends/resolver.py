@@ -6,12 +6,11 @@ from __future__ import annotations
 # the module's import lock would stay locked in the child.
 import encodings.idna  # noqa: F401
 import socket
-import threading
 from collections.abc import Callable
 
 from .._config.settings import Address
 from .._core.connection import Found
-from .fork import fork_guard
+from .fork import fork_guard, guarded_thread
 
 
 def look_up(address: Address, done: Callable[[Found], None]) -> None:
@@ -25,12 +24,7 @@ def look_up(address: Address, done: Callable[[Found], None]) -> None:
         done(numeric)
         return
 
-    def run() -> None:
-        done(_found(address))
-        # glibc takes a resolver lock when a thread exits, so don't exit during a fork.
-        fork_guard().let_fork_pass()
-
-    thread = threading.Thread(target=run, name="ticketing-names", daemon=True)
+    thread = guarded_thread(lambda: done(_found(address)), "ticketing-names")
     try:
         thread.start()
     except RuntimeError as error:  # The system has no more threads.
