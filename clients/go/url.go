@@ -196,10 +196,3 @@ func (s source) parseDomain(digits string) (Domain, error) {
 	}
 	return Domain{true, fingerprint}, nil
 }
-
-func unquoted(text string) string {
-	if last := len(text) - 1; last > 0 && (text[0] == '"' || text[0] == '\'') && text[last] == text[0] {
-		return text[1:last]
-	}
-	return text
-}

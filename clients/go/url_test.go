@@ -4,6 +4,7 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"encoding/binary"
+	"encoding/hex"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -206,6 +207,42 @@ func TestTokenFilesAsPeopleSaveThem(t *testing.T) {
 		expect(t, os.WriteFile(path, []byte(content), 0o600), nil)
 		_, err := settingsOf(variables)
 		expectInvalid(t, says, err, path, says)
+	}
+}
+
+func TestTokenFilesGiveATokenOfTheServer(t *testing.T) {
+	var table struct {
+		Cases []struct {
+			Note, Hex string
+			Outcomes  []string `json:"client_outcomes"`
+		}
+	}
+	text, err := os.ReadFile("../../vectors/auth/token-files.json")
+	expect(t, err, nil)
+	expect(t, json.Unmarshal(text, &table), nil)
+
+	path := filepath.Join(t.TempDir(), "token")
+	count := 0
+	for _, c := range table.Cases {
+		if len(c.Outcomes) == 0 {
+			continue
+		}
+		content, err := hex.DecodeString(c.Hex)
+		expect(t, err, nil)
+		expect(t, os.WriteFile(path, content, 0o600), nil)
+
+		outcome := "reject"
+		if s, err := settingsOf(map[string]string{"TICKETING_TOKEN_FILE": path}); !errors.Is(err, ErrInvalidInput) {
+			outcome = hex.EncodeToString(s.token)
+		}
+		// This client reads binary files too, so only the first outcome is right.
+		if outcome != c.Outcomes[0] {
+			t.Errorf("%s: got %s, want %s", c.Note, outcome, c.Outcomes[0])
+		}
+		count++
+	}
+	if count == 0 {
+		t.Error("the table has no case for clients")
 	}
 }
 

@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define WHITE_SPACE " \t\n\v\f\r"
+#define WHITE_SPACE " \t\n\f\r"
 #define UTF8_BOM "\xef\xbb\xbf"
 
 char *text_trim(char *text) {
@@ -17,16 +17,6 @@ char *text_trim(char *text) {
         text[--size] = 0;
     }
     return text;
-}
-
-char *text_bare(char *text) {
-    text = text_trim(text);
-    size_t size = strlen(text);
-    if (size < 2 || (text[0] != '"' && text[0] != '\'') || text[size - 1] != text[0]) {
-        return text;
-    }
-    text[size - 1] = 0;
-    return text_trim(text + 1);
 }
 
 char *text_take(char **rest, char separator) {

@@ -6,8 +6,6 @@
 
 /* Removes a byte order mark and outer white space, in place. Returns the new beginning. */
 char *text_trim(char *text);
-/* Like text_trim, but also removes one pair of surrounding quotes, and trims the text inside them. */
-char *text_bare(char *text);
 /*
  * Splits *rest in place at the first `separator`, and returns the first part. Sets *rest to the remainder, or to NULL
  * if there is no separator.

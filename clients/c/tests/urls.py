@@ -20,7 +20,7 @@ Settings = dict[str, Any]
 
 
 def outcomes(cases: list[dict[str, str]], *more: str) -> list[Settings]:
-    """Return for each case its settings, or its `problem`."""
+    """Return for each case its settings, or its `problem`. With "hex", the token stays in hex."""
     words = [[f"{name}={text.encode().hex()}" for name, text in case.items()] for case in cases]
     lines = "".join(" ".join([*line, *more]) + "\n" for line in words)
     results = []
@@ -32,7 +32,8 @@ def outcomes(cases: list[dict[str, str]], *more: str) -> list[Settings]:
             if name == "addresses":
                 result.setdefault(name, []).append(text)
             else:
-                result[name] = digits if name == "fingerprint" else text
+                is_hex = name == "fingerprint" or (name == "token" and "hex" in more)
+                result[name] = digits if is_hex else text
         assert status == ("InvalidInput" if "problem" in result else "Ok"), line
         assert SECRET not in result.get("problem", ""), (SEED, result)
         results.append(result)
@@ -149,9 +150,26 @@ def check_token_files(folder: Path) -> None:
             assert problem in result["problem"] and str(path) in result["problem"], result
 
 
+def check_shared_token_files(folder: Path) -> None:
+    """A token file gives a token that the server accepts for the same file."""
+    table = json.loads((Path(sys.argv[1]).parents[1] / "auth/token-files.json").read_bytes())
+    cases = [case for case in table["cases"] if "client_outcomes" in case]
+    assert cases
+
+    for case in cases:
+        (folder / case["id"]).write_bytes(bytes.fromhex(case["hex"]))
+    variables = [{"TICKETING_TOKEN_FILE": str(folder / case["id"])} for case in cases]
+
+    for case, result in zip(cases, outcomes(variables, "load", "hex"), strict=True):
+        # This client reads a binary file too, unless it has a zero byte.
+        expected = case["client_outcomes"][-1 if 0 in bytes.fromhex(case["hex"]) else 0]
+        assert result.get("token", "reject") == expected, (case, result)
+
+
 check_table()
 check_client_names()
 check_length()
 check_properties()
 with tempfile.TemporaryDirectory() as temporary:
     check_token_files(Path(temporary))
+    check_shared_token_files(Path(temporary))

@@ -40,10 +40,5 @@ namespace Ticketing
                 ? $"; it has the character U+{char.ConvertToUtf32(stray.Value, 0):X4}, which may come from pasting: remove it"
                 : "";
         }
-
-        internal static string WithoutMark(string text) => text.StartsWith('\uFEFF') ? text.Substring(1) : text;
-
-        internal static string Unquoted(string text) =>
-            text.Length >= 2 && text[0] == text[^1] && (text[0] == '"' || text[0] == '\'') ? text[1..^1] : text;
     }
 }

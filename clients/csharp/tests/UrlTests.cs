@@ -93,6 +93,42 @@ namespace Ticketing.Tests
         }
 
         [Test]
+        public void ATokenFileGivesATokenOfTheServer()
+        {
+            using JsonDocument table = JsonDocument.Parse(File.ReadAllText(Path.Combine(VectorTests.Folder(), "auth", "token-files.json")));
+            var cases = table.RootElement.GetProperty("cases").EnumerateArray().Where(one => one.TryGetProperty("client_outcomes", out _)).ToList();
+            Assert.That(cases, Is.Not.Empty);
+
+            string path = Path.GetTempFileName();
+            string Outcome()
+            {
+                try
+                {
+                    byte[] token = Valid(new BrokerOptions().WithUrl("ticketing://a?token_file=" + Escaped(path))).Token;
+                    return Convert.ToHexString(token).ToLowerInvariant();
+                }
+                catch (InvalidInputException)
+                {
+                    return "reject";
+                }
+            }
+
+            try
+            {
+                foreach (JsonElement one in cases)
+                {
+                    File.WriteAllBytes(path, Convert.FromHexString(one.GetProperty("hex").GetString()!));
+                    var outcomes = one.GetProperty("client_outcomes").EnumerateArray().Select(outcome => outcome.GetString());
+                    Assert.That(outcomes, Does.Contain(Outcome()), one.ToString());
+                }
+            }
+            finally
+            {
+                File.Delete(path);
+            }
+        }
+
+        [Test]
         public void ATokenFileIsReadAsPeopleSaveIt()
         {
             string path = Path.GetTempFileName();

@@ -116,6 +116,24 @@ test("token files as people save them", (t) => {
   }
 });
 
+test("a token file gives a token of the server", (t) => {
+  const directory = mkdtempSync(join(tmpdir(), "ticketing-"));
+  t.after(() => rmSync(directory, { recursive: true }));
+  const file = join(directory, "token");
+  const read = (): unknown => brokerOptions(targetOfEnvironment({ TICKETING_TOKEN_FILE: file }), {}).token;
+  const table = readFileSync(new URL("../../../../../vectors/auth/token-files.json", import.meta.url), "utf8");
+  const { cases } = JSON.parse(table) as { cases: { note: string; hex: string; client_outcomes?: string[] }[] };
+  assert.ok(cases.some((one) => one.client_outcomes !== undefined));
+
+  for (const { note, hex, client_outcomes: outcomes } of cases) {
+    // This client reads binary files too, so only the first outcome is right.
+    const outcome = outcomes?.[0];
+    writeFileSync(file, Buffer.from(hex, "hex"));
+    if (outcome === "reject") assertRefused(read, [file], note);
+    else if (outcome !== undefined) assert.deepEqual(read(), Buffer.from(outcome, "hex"), note);
+  }
+});
+
 test("the variables of TLS reach the broker", () => {
   const tls = (environment: Environment): unknown => brokerOptions(targetOfEnvironment(environment), {}).tls;
   assert.equal(tls({}), false);

@@ -25,6 +25,7 @@ from ticketing._config.url import parse_url
 from ticketing._limits import TOKEN_FILE_SIZE_BYTES_MAX
 
 TABLE = json.loads((Path(__file__).parents[3] / "vectors/inputs/urls.json").read_text("utf-8"))
+TOKEN_FILES = json.loads((Path(__file__).parents[3] / "vectors/auth/token-files.json").read_bytes())
 SECRET: str = TABLE["secret"]
 TOKEN = f"{SECRET}-0123456789-abcdef"
 SEED = 20_261_226
@@ -205,6 +206,20 @@ def test_a_bad_token_file_is_named(data: bytes | None, cause: str, tmp_path: Pat
     message = refusal(lambda: with_token_file(path))
     assert str(path) in message
     assert cause in message
+
+
+@pytest.mark.parametrize(
+    "case",
+    [case for case in TOKEN_FILES["cases"] if "client_outcomes" in case],
+    ids=lambda case: case["note"],
+)
+def test_a_token_file_gives_a_token_of_the_server(case: dict[str, Any], tmp_path: Path) -> None:
+    (path := tmp_path / "token").write_bytes(bytes.fromhex(case["hex"]))
+    try:
+        outcome = with_token_file(path).token.hex()
+    except InvalidInputError:
+        outcome = "reject"
+    assert outcome in case["client_outcomes"]
 
 
 def test_a_token_loses_one_line_end_and_no_more() -> None:

@@ -87,6 +87,19 @@ class UrlTest < Minitest::Test
     end
   end
 
+  def test_a_token_file_gives_a_token_of_the_server
+    cases = Server.vectors("auth/token-files").select { |one| one.key?("client_outcomes") }
+    refute_empty cases
+    cases.each do |one|
+      outcome = begin
+        with_token_file(Server.bytes(one["hex"])).token.unpack1("H*")
+      rescue Ticketing::InvalidInputError
+        "reject"
+      end
+      assert_includes one["client_outcomes"], outcome, one["note"]
+    end
+  end
+
   def test_a_bad_token_file_is_named
     { nil => "No such file", "" => "no token", "# #{TOKEN}\n\n" => "no token", SECRET => "6 bytes",
       "#{TOKEN}\xE4" => "UTF-8", TOKEN.encode("UTF-16LE") => "byte order mark", "\xFF\xFEa" => "UTF-16",

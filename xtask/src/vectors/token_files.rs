@@ -9,6 +9,10 @@ pub(super) const FILE_NAME: &str = "auth/token-files.json";
 const NEW: &str = "s3cr3t-0123456789-new";
 const OLD: &str = "s3cr3t-0123456789-old";
 const BOM: &str = "\u{feff}";
+/// One byte too short for a token.
+const SHORT: &str = "s3cr3t-01234567";
+/// The outcome of a file that a client refuses.
+const REJECT: &str = "reject";
 
 /// `vectors/README.md` describes the fields.
 #[derive(Serialize)]
@@ -20,11 +24,22 @@ struct Case {
     expect: &'static str,
     tokens_hex: Vec<Vec<String>>,
     messages: Vec<&'static str>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    client_outcomes: Vec<String>,
 }
 
 fn file(note: &'static str, content: impl AsRef<[u8]>) -> Case {
     let (id, hex) = (String::new(), hex(content.as_ref()));
-    Case { id, note, source: "file", hex, expect: "reject", tokens_hex: vec![], messages: vec![] }
+    Case {
+        id,
+        note,
+        source: "file",
+        hex,
+        expect: "reject",
+        tokens_hex: vec![],
+        messages: vec![],
+        client_outcomes: vec![REJECT.into()],
+    }
 }
 
 fn variable(note: &'static str, value: impl AsRef<[u8]>) -> Case {
@@ -36,13 +51,29 @@ impl Case {
     fn gives(mut self, token: impl AsRef<[u8]>) -> Self {
         self.expect = "ok";
         self.tokens_hex.push(vec![hex(token.as_ref())]);
-        self
+        if self.tokens_hex.len() == 1 { self.client_uses(token) } else { self }
     }
 
     /// Adds a second form to the last token.
-    fn or(mut self, cleaned: &str) -> Self {
-        self.tokens_hex.last_mut().expect("a token").push(hex(cleaned.as_bytes()));
+    fn or(mut self, cleaned: impl AsRef<[u8]>) -> Self {
+        self.tokens_hex.last_mut().expect("a token").push(hex(cleaned.as_ref()));
+        if self.tokens_hex.len() == 1 { self.client_uses(cleaned) } else { self }
+    }
+
+    /// Sets the token of the clients that use only one form. By default, that is the last form of
+    /// the first token.
+    fn client_uses(self, token: impl AsRef<[u8]>) -> Self {
+        Self { client_outcomes: vec![hex(token.as_ref())], ..self }
+    }
+
+    /// Allows a client that only reads text to refuse the file.
+    fn binary(mut self) -> Self {
+        self.client_outcomes.push(REJECT.into());
         self
+    }
+
+    fn not_for_clients(self) -> Self {
+        Self { client_outcomes: vec![], ..self }
     }
 
     fn says(mut self, part: &'static str) -> Self {
@@ -74,15 +105,18 @@ fn lines() -> Vec<Case> {
         one("a no-break space before a comment", format!("\u{a0}# the production token\n{NEW}")),
         one("a ruler", format!("####################\n{NEW}\n")),
         file("a comment in Latin-1", [b"\xa0 # ge\xe4ndert am Montag\n", NEW.as_bytes()].concat())
-            .gives(NEW),
+            .gives(NEW)
+            .binary(),
         one("a token after #", format!("{NEW}\n#{OLD}\n")).says("line 2: it begins with #"),
         file("only a comment", "  # the production token\n").says("line 1: the line begins with #"),
         file("empty", "").says("is empty"),
         file("only a BOM and blank lines", format!("{BOM}\r\n \r\n")).says("is empty"),
         file("only blanks, as long as a token", &blanks).gives(&blanks).says("use a longer token"),
-        file("a short line", format!("{NEW}\r\n\r\n short \r\n")).says("line 3: the token has 5"),
+        file("a short line", format!("{NEW}\r\n\r\n short \r\n"))
+            .says("line 3: the token has 5")
+            .client_uses(NEW),
         file("the line end does not count", "s3cr3t-01234567\r\n").says("has 15 bytes"),
-        file("17 tokens", format!("{NEW}\n").repeat(17)).says("too large"),
+        file("17 tokens", format!("{NEW}\n").repeat(17)).says("too large").client_uses(NEW),
         variable("plain", NEW).gives(NEW),
         variable("a final LF", format!("{NEW}\n")).gives(NEW),
         variable("the CR of an env file", format!("{NEW}\r")).gives(NEW),
@@ -139,22 +173,81 @@ fn encodings() -> Vec<Case> {
         file("UTF-16 from PowerShell", little(format!("{BOM}{NEW}\r\n"))).gives(NEW),
         file("UTF-16BE", big(format!("{BOM}{NEW}\r\n{OLD}\r\n"))).gives(NEW).gives(OLD),
         file("UTF-16 whose bytes are a token", &marked).gives(&marked).or(NEW).says("UTF-16"),
-        file("UTF-16 without a BOM", &unmarked).gives(&unmarked).or(NEW).says("UTF-16"),
+        file("UTF-16 without a BOM", &unmarked)
+            .gives(&unmarked)
+            .or(NEW)
+            .says("UTF-16")
+            .client_uses(&unmarked)
+            .binary(),
         file("a comment in UTF-16", big(format!("{BOM}# the production token\n{NEW}\n")))
             .gives([big(NEW.into()), vec![0]].concat())
             .or(NEW)
             .says("line 2: the token has the encoding UTF-16"),
-        file("random bytes", &random).gives(&random),
+        file("random bytes", &random).gives(&random).binary(),
         file("random bytes that begin like UTF-16", random_lines)
             .gives(&marked_random)
-            .gives(&random),
+            .gives(&random)
+            .not_for_clients(),
+    ]
+}
+
+/// Files in which cleaning too little or too much gives a token that the server doesn't accept.
+fn limits_of_cleaning() -> Vec<Case> {
+    let cleaned =
+        |note, line: String| file(note, &line).gives(&line).or(NEW).says("both the exact");
+    let literal = |note, line: String| file(note, &line).gives(&line).says("use a longer token");
+    let binary = |note, line: &[u8]| file(note, line).gives(line).binary();
+    let wide = |text: String| utf16(&format!("{BOM}{text}\r\n"), u16::to_le_bytes);
+    let latin = [NEW.as_bytes(), b"\xe4"].concat();
+    let padded = [BOM.as_bytes(), b" ", &latin, b"\t\x0c"].concat();
+    let with_zero = format!("\x01{NEW}\0");
+    vec![
+        cleaned("single curly quotes", format!("\u{2018}{NEW}\u{2019}")),
+        cleaned("blanks on both sides of quotes", format!("\u{200b}\"\u{a0}{NEW} \"\u{e0001}")),
+        file("two pairs of quotes", format!("\"'{NEW}'\""))
+            .gives(format!("\"'{NEW}'\""))
+            .or(format!("'{NEW}'"))
+            .says("both the exact"),
+        file("a line of invisible characters", format!("\u{200b}\u{a0}\n{NEW}\n")).gives(NEW),
+        file("# inside quotes", format!("\"#{NEW}\""))
+            .gives(format!("\"#{NEW}\""))
+            .or(format!("#{NEW}"))
+            .says("both the exact"),
+        file("a last byte that is a blank in Latin-1", format!("{NEW}à")).gives(format!("{NEW}à")),
+        literal("too short without its no-break space", format!("{SHORT}\u{a0}")),
+        literal("too short without its curly quotes", format!("\u{201c}{SHORT}\u{201d}")),
+        literal("too short without its BOM", format!("{BOM}{SHORT}")),
+        literal("only no-break spaces, as long as a token", "\u{a0}".repeat(8)),
+        file("too short in both forms", "\u{201c}s3cr3t\u{201d}").says("has 6 bytes"),
+        file("curly quotes in UTF-16", wide(format!("\u{201c}{NEW}\u{201d}")))
+            .gives(format!("\u{201c}{NEW}\u{201d}"))
+            .or(NEW)
+            .says("both the exact"),
+        file("too short without its no-break space, in UTF-16", wide(format!("{SHORT}\u{a0}")))
+            .gives(format!("{SHORT}\u{a0}"))
+            .says("use a longer token"),
+        binary("bytes between blanks", &[b"\x0b", &latin[..], "\u{a0}".as_bytes()].concat()),
+        binary("bytes in quotes", &[b"\"", &latin[..], b"\""].concat()),
+        file("bytes in white space", &padded)
+            .gives(&padded)
+            .or(&latin)
+            .says("both the exact")
+            .binary(),
+        file("a zero byte", &with_zero)
+            .gives(&with_zero)
+            .or(NEW)
+            .says("both the exact")
+            .client_uses(&with_zero)
+            .binary(),
     ]
 }
 
 /// Returns the content of the file, with one line per case.
 pub(super) fn to_json() -> String {
-    let cases = lines().into_iter().chain(surroundings()).chain(encodings());
+    let cases =
+        lines().into_iter().chain(surroundings()).chain(encodings()).chain(limits_of_cleaning());
     let line = |(index, case): (usize, Case)| {
+        let case = if case.source == "file" { case } else { case.not_for_clients() };
         let case = Case { id: format!("token-files-{:03}", index + 1), ..case };
         serde_json::to_string(&case).expect("a case has only string keys")
     };

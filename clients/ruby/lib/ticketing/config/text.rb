@@ -5,7 +5,6 @@ module Ticketing
   # doesn't have to be valid UTF-8.
   # @api private
   module Text
-    BOM = "\uFEFF".b.freeze
     # The code points of white space, control characters and invisible characters.
     BLANKS = [0x01..0x20, 0x7F..0xA0, 0xAD..0xAD, 0x34F..0x34F, 0x61C..0x61C, 0x115F..0x1160, 0x1680..0x1680,
               0x180E..0x180E, 0x2000..0x200F, 0x2028..0x202F, 0x205F..0x206F, 0x3000..0x3000, 0x3164..0x3164,
@@ -15,11 +14,6 @@ module Ticketing
     private_constant :BLANKS, :CURLY, :QUOTE_PAIRS
 
     module_function
-
-    # Removes one pair of surrounding quotes, if present.
-    def unquoted(bytes)
-      bytes[/\A(["'])(.*)\1\z/m, 2] || bytes
-    end
 
     # Removes leading and trailing blanks.
     def trimmed(text)

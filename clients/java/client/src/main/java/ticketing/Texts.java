@@ -14,7 +14,7 @@ final class Texts {
     /** Matches a blank or a curly quote, which can slip in when a value is pasted from a document. */
     static final Pattern PASTED = Pattern.compile("[" + BLANKS + "\\u2018-\\u201F]");
 
-    private static final Pattern WITHIN_BLANKS = Pattern.compile("(?s)" + BLANK + "*+(.*?)" + BLANK + "*+");
+    private static final Pattern WITHIN_BLANKS = Pattern.compile("(?s)[^" + BLANKS + "](?:.*[^" + BLANKS + "])?");
     private static final Pattern QUOTED = Pattern.compile("(?s)\".*\"|'.*'|\\u201C.*\\u201D|\\u2018.*\\u2019");
 
     private Texts() {}
@@ -27,28 +27,6 @@ final class Texts {
 
     static String withoutOuterBlanks(String text) {
         Matcher inner = WITHIN_BLANKS.matcher(text);
-        return inner.matches() ? inner.group(1) : "";
-    }
-
-    static String withoutMark(String text) {
-        return text.startsWith("\uFEFF") ? text.substring(1) : text;
-    }
-
-    static String trimmed(String text, String characters) {
-        int begin = 0;
-        int end = text.length();
-        while (begin < end && characters.indexOf(text.charAt(begin)) >= 0) {
-            begin++;
-        }
-        while (begin < end && characters.indexOf(text.charAt(end - 1)) >= 0) {
-            end--;
-        }
-        return text.substring(begin, end);
-    }
-
-    static String unquoted(String text) {
-        boolean isQuoted = text.length() >= 2
-                && (text.startsWith("\"") && text.endsWith("\"") || text.startsWith("'") && text.endsWith("'"));
-        return isQuoted ? text.substring(1, text.length() - 1) : text;
+        return inner.find() ? inner.group() : "";
     }
 }

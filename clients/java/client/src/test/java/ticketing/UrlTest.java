@@ -10,6 +10,7 @@ import com.google.gson.Gson;
 import com.google.gson.JsonElement;
 import com.google.gson.JsonObject;
 import com.google.gson.JsonParser;
+import com.google.gson.JsonPrimitive;
 import java.io.IOException;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
@@ -17,6 +18,7 @@ import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.Collections;
 import java.util.HashMap;
+import java.util.HexFormat;
 import java.util.List;
 import java.util.Locale;
 import java.util.Map;
@@ -99,6 +101,30 @@ class UrlTest {
         }
         Files.delete(file);
         refuses(read::get, file.toString());
+    }
+
+    @Test
+    void aTokenFileGivesATokenOfTheServer(@TempDir Path folder) throws IOException {
+        String table = Files.readString(Path.of("../../../vectors/auth/token-files.json"));
+        List<JsonObject> cases = JsonParser.parseString(table)
+                .getAsJsonObject().getAsJsonArray("cases").asList().stream()
+                .map(JsonElement::getAsJsonObject)
+                .filter(one -> one.has("client_outcomes"))
+                .toList();
+        assertFalse(cases.isEmpty());
+
+        Path file = folder.resolve("token");
+        for (JsonObject one : cases) {
+            Files.write(file, HexFormat.of().parseHex(one.get("hex").getAsString()));
+            String outcome;
+            try {
+                byte[] token = BrokerOptions.fromEnv(Map.of("TICKETING_TOKEN_FILE", file.toString())).token();
+                outcome = HexFormat.of().formatHex(token);
+            } catch (TicketingException.InvalidInput refused) {
+                outcome = "reject";
+            }
+            assertTrue(one.getAsJsonArray("client_outcomes").contains(new JsonPrimitive(outcome)), one.toString());
+        }
     }
 
     @Test
