@@ -208,8 +208,8 @@ static ticketing_test_server *start(const char *program, unsigned node_count, un
     int number = run(server, program, node_count, flags);
     if (number != 0) {
         snprintf(error, size,
-                 "cannot run %s: %s; install the server with `pip install ticketing-server`, `npm install -g "
-                 "ticketing-server` or from a release, or pass its path",
+                 "cannot run %s: %s; install it with `cargo install --locked --path crates/server` in a clone of "
+                 "Ticketing, or pass its path",
                  program, strerror(number));
     } else {
         const char *problem = wait_for_url(server);

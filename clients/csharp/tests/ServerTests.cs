@@ -69,7 +69,7 @@ namespace Ticketing.Tests
         {
             using var script = new Script("echo no free port >&2; exit 1");
             Fails("no free port", () => TicketingServer.Start(script.Options));
-            Fails("pip install", () => TicketingServer.Start(new TicketingServerOptions { Program = script.Options.Program + "-none" }));
+            Fails("cargo install", () => TicketingServer.Start(new TicketingServerOptions { Program = script.Options.Program + "-none" }));
         }
 
         [Test]

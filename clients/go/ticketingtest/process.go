@@ -19,7 +19,8 @@ const (
 	outputSizeBytesMax = 64 << 10
 
 	urlPrefix = "TICKETING_URL="
-	remedy    = "install it, for example with `pip install ticketing-server`, and put it on the PATH or pass its path to WithProgram"
+	remedy    = "install it with `cargo install --locked --path crates/server` in a clone of Ticketing, " +
+		"put it on the PATH, or pass its path to WithProgram"
 )
 
 // run starts the server and waits until it prints its URL. The returned function stops the server and waits for

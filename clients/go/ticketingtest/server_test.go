@@ -125,7 +125,7 @@ func TestAStartThatFailsSaysWhy(t *testing.T) {
 	expectEnded(t, other)
 	expect("not ready after 10ms", WithProgram(standIn(t, "exec sleep 60")), func(s *settings) { s.startMax = 10 * time.Millisecond })
 	t.Setenv("PATH", t.TempDir())
-	expect("pip install ticketing-server")
+	expect("cargo install --locked --path crates/server")
 }
 
 func TestLaterOutputDoesNotBlockAndAServerThatDoesNotEndIsKilled(t *testing.T) {

@@ -9,7 +9,9 @@ import { checkObject, type UrlOptions } from "./options.js";
 
 /** The name of the program, and of the npm package that has it. */
 const SERVER = "ticketing-server";
-const REMEDY = `install it with \`npm install --save-dev ${SERVER}\`, put it on the PATH, or set the program option to its path`;
+const REMEDY =
+  "install it with `cargo install --locked --path crates/server` in a clone of Ticketing, " +
+  "put it on the PATH, or set the program option to its path";
 
 export interface TestServerOptions {
   /** 1 for a single server, or 3 or 5 for a cluster. Default: 1. */

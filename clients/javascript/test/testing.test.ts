@@ -88,7 +88,7 @@ test("the example of the handbook passes", async () => {
 });
 
 test("a start that fails says why, and leaves no process", async (t) => {
-  await assert.rejects(startServer({ program: join(directory(t), "missing") }), /missing cannot be started.*npm install/);
+  await assert.rejects(startServer({ program: join(directory(t), "missing") }), /missing cannot be started.*cargo install/);
   await assert.rejects(startServer(standInOptions(t, "echo no such command >&2; exit 2")), /status 2.*\nno such command/);
   const other = standIn(t, `echo ${STAND_IN_URL}; exec sleep 60`);
   await assert.rejects(startServer({ program: other.program }), /another first line than TICKETING_URL=; its standard error:\n$/);
@@ -142,7 +142,7 @@ test("both module systems find the server's package, and a server that is never 
   const install = (where: string, body: string): void => {
     write(join(where, "node_modules/ticketing-server/index.js"), `module.exports = { programPath() { ${body} } };`);
   };
-  await expect(/npm install --save-dev ticketing-server/);
+  await expect(/cargo install --locked --path crates\/server/);
   install(project, 'throw new Error("no program for this platform");');
   await expect(/no program for this platform/);
   for (const [port, where] of [project, elsewhere].entries()) {

@@ -217,7 +217,7 @@ def test_the_package_comes_before_the_path(tmp_path: Path, monkeypatch: pytest.M
     monkeypatch.setattr(sysconfig, "get_path", lambda _: str(tmp_path / "scripts"))
     standard = [path for path in sys.path if not path.endswith("-packages")]
     monkeypatch.setattr(sys, "path", [str(tmp_path / "site"), *standard])
-    with pytest.raises(DevServerError, match="pip install ticketing-server"):
+    with pytest.raises(DevServerError, match="cargo install --locked --path crates/server"):
         found()
     for place in ("path", "scripts"):
         program(tmp_path / place, f"echo TICKETING_URL={place}")
@@ -229,7 +229,7 @@ def test_the_package_comes_before_the_path(tmp_path: Path, monkeypatch: pytest.M
 
 
 def test_bad_options_are_named(tmp_path: Path) -> None:
-    with pytest.raises(DevServerError, match=r"cannot run .*absent.*pip install"):
+    with pytest.raises(DevServerError, match=r"cannot run .*absent.*cargo install"):
         DevServer(program=tmp_path / "absent")
     with pytest.raises(ValueError, match="1, 3 or 5"):
         DevServer(nodes=2)

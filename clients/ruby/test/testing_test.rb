@@ -101,7 +101,7 @@ class TestingTest < Minitest::Test
   end
 
   def test_bad_options_are_named
-    assert_match(/cannot run .*absent: No such file.*install/, failure_of(File.join(@directory, "absent")))
+    assert_match(/cannot run .*absent: No such file.*cargo/, failure_of(File.join(@directory, "absent")))
     assert_match(/1, 3 or 5/, assert_raises(ArgumentError) { ticketing_server(nodes: 2) }.message)
   end
 

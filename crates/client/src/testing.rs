@@ -127,8 +127,8 @@ impl TestServerBuilder {
     pub fn start(&self) -> io::Result<TestServer> {
         let name = visible_path(&self.program);
         let mut process = Process::start(self.command()).map_err(|error| {
-            let remedy = "install the server with `pip install ticketing-server`, `npm install -g \
-                          ticketing-server` or from a release, or pass its path to `program`";
+            let remedy = "install it with `cargo install --locked --path crates/server` in a \
+                          clone of Ticketing, or pass its path to `program`";
             io::Error::new(error.kind(), format!("cannot run {name}: {error}; {remedy}"))
         })?;
 

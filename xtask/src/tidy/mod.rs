@@ -10,6 +10,7 @@ mod log_targets;
 mod manifests;
 mod modules;
 mod types;
+mod unpublished;
 mod words;
 
 use crate::TaskResult;
@@ -37,6 +38,7 @@ const RULES: &[(&str, Rule)] = &[
     ("every Rust file belongs to a crate", modules::check),
     ("documents match the manifests", manifests::check),
     ("a type's methods lie in a handful of files", types::check),
+    ("nothing installs an unpublished package by name", unpublished::check),
     ("no leftovers, banned words or machine paths", words::check),
 ];
 

@@ -53,7 +53,7 @@ namespace Ticketing.Testing
             catch (Win32Exception cause)
             {
                 throw new InvalidOperationException(
-                    $"cannot run {program}; install it on the PATH, such as with `pip install ticketing-server`, "
+                    $"cannot run {program}; install it with `cargo install --locked --path crates/server` in a clone of Ticketing, "
                     + "or set its path in TicketingServerOptions.Program",
                     cause);
             }

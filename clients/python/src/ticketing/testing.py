@@ -204,7 +204,10 @@ def _close_copies_of_inputs() -> None:
 if hasattr(os, "register_at_fork"):
     os.register_at_fork(after_in_child=_close_copies_of_inputs)
 
-_REMEDY: Final = f"run `pip install {_PROGRAM}`, put it on the PATH, or pass its path as program="
+_REMEDY: Final = (
+    "install it with `cargo install --locked --path crates/server` in a clone of Ticketing, "
+    "put it on the PATH, or pass its path as program="
+)
 
 
 def _find_program() -> str:

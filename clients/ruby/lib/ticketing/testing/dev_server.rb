@@ -92,9 +92,9 @@ module Ticketing
     def run(program, arguments)
       DevProcess.new(program, arguments)
     rescue SystemCallError => e
-      raise DevServerError, "cannot run #{program}: #{e.class.new.message}; install the server, for " \
-                            "example with `pipx install ticketing-server`, and put it on the PATH or name " \
-                            "it with program:"
+      raise DevServerError, "cannot run #{program}: #{e.class.new.message}; install it with " \
+                            "`cargo install --locked --path crates/server` in a clone of Ticketing, " \
+                            "put it on the PATH, or name it with program:"
     end
 
     def failure(line, status)

@@ -36,8 +36,8 @@ final class ServerProcess {
             process = new ProcessBuilder(command).start();
         } catch (IOException cause) {
             throw new IllegalStateException(
-                    "cannot run " + program + "; install it on the PATH, such as with `pip install ticketing-server`, "
-                            + "or set its path with ServerOptions.withProgram",
+                    "cannot run " + program + "; install it with `cargo install --locked --path crates/server` "
+                            + "in a clone of Ticketing, or set its path with ServerOptions.withProgram",
                     cause);
         }
 

@@ -63,7 +63,7 @@ class TestServerTest {
 
     @Test
     void aMissingProgramAndAFailingOneSayWhatIsWrong() throws Exception {
-        fails(() -> TestServer.start(ServerOptions.defaults().withProgram(folder.resolve("none"))), "pip install");
+        fails(() -> TestServer.start(ServerOptions.defaults().withProgram(folder.resolve("none"))), "cargo install");
         ServerOptions failing = script("echo no free port >&2; exit 1");
         fails(() -> TestServer.start(failing), "no free port");
     }
