@@ -58,7 +58,7 @@ fn is_passed_on(before: &str) -> bool {
         return !earlier.ends_with("export") || earlier.ends_with(" export");
     }
 
-    let is_short_option = |word: &str| word.len() == 2 && word.starts_with('-');
+    let is_short_option = |word: &str| matches!(word.as_bytes(), [b'-', b'A'..=b'Z' | b'a'..=b'z']);
     let has_option = before.split(' ').any(|word| word.starts_with('-'));
     before.rsplit(' ').next().is_some_and(is_short_option)
         || has_option && before.ends_with(['=', '.', '_'])

@@ -3,7 +3,7 @@
 use super::Settings;
 use super::env_syntax::contains_assignment;
 use super::joined::leave_state_dir;
-use ticketing_auth::{TokenList, has_placeholder, path_warning, without_url_tokens};
+use ticketing_auth::{Lookalike, TokenList, has_placeholder, path_warning, without_url_tokens};
 
 /// How to correct a mistake in the state directory's path.
 fn state_dir_remedy() -> String {
@@ -72,8 +72,10 @@ impl Settings {
     /// Returns `None` to suppress the message if the value contains a placeholder such as `${NAME}`
     /// that the env file quotes as literal text.
     pub(crate) fn place(&self, name: &str, value: &str) -> Option<String> {
+        let is_placeholder = has_placeholder(value)
+            || Lookalike::of(value.as_bytes()) == Some(Lookalike::Placeholder);
         match self.env_files.place_of(name) {
-            _ if self.env_files.is_literal(name) && has_placeholder(value) => None,
+            _ if self.env_files.is_literal(name) && is_placeholder => None,
             Some(place) => Some(format!("{place}: {name}")),
             None => Some(name.to_owned()),
         }

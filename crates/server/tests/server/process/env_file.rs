@@ -234,7 +234,7 @@ fn no_message_shows_a_token_that_was_joined_to_a_setting() {
 #[test]
 fn single_quotes_keep_a_placeholder_without_a_warning() {
     let text = "TICKETING_TOKEN='${SECRET_OF_THE_SHOP}'\nTICKETING_STATE_DIR='HOME/${NODE}'";
-    for report in reports(text) {
+    for report in [text, "TICKETING_TOKEN='__SHOP_TOKEN_VALUE__'"].into_iter().flat_map(reports) {
         assert!(!report.contains("a.env") && !report.contains("placeholder"), "{report}");
     }
 }
