@@ -66,15 +66,12 @@ test("Bluebird's promises exclude a rival, and a failure that the caller handles
 test("the ignored failure of a Bluebird promise is reported", async (t) => {
   const { broker } = await start(t);
   const failure = new Error("out of stock");
-  const { mock } = t.mock.method(process, "emit", () => true);
+  const { mock } = t.mock.method(process, "emitWarning", () => undefined);
 
   await broker.withLock("k", TIMES, () => [Bluebird.delay(5).throw(failure)]);
   await nextTurn();
-  const reported = mock.calls.filter((call) => call.arguments[0] === "unhandledRejection");
-  assert.deepEqual(
-    reported.map((call) => call.arguments[1]),
-    [failure],
-  );
+  assert.equal(mock.callCount(), 1);
+  assert.match(mock.calls[0].arguments[1].detail, /out of stock/);
 });
 
 test("an Observable is refused whether RxJS was loaded before or after symbol-observable", async (t) => {

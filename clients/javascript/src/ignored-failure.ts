@@ -27,7 +27,7 @@ export function watchFailure(promise: object, reason: unknown, handedOver: Once)
     if (!spies.delete(promise)) return;
 
     Reflect.setPrototypeOf(promise, spy.prototype);
-    if (!spy.isUsed) report(promise, reason);
+    if (!spy.isUsed) report(reason);
   });
 }
 
@@ -54,12 +54,10 @@ function spyOn(promise: object): Spy {
 }
 
 /**
- * A real unhandled rejection would end the process. That could fail a correct program, because the
- * block may have attached a handler of its own, and no API reveals that.
+ * An unhandled rejection would end the process, as many listeners for it do too. That could fail a
+ * correct program, because the block may have attached a handler of its own, and no API reveals that.
  */
-function report(promise: object, reason: unknown): void {
-  if (process.emit("unhandledRejection", reason, promise as Promise<unknown>)) return;
-
+function report(reason: unknown): void {
   process.emitWarning(
     "a promise that was returned from under a lock has failed, and the caller ignored it; " +
       "await the returned promises",
