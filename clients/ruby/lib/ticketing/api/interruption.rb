@@ -1,7 +1,5 @@
 # frozen_string_literal: true
 
-require "timeout"
-
 module Ticketing
   # Recognises the interruptions that leave a block without an exception. To an `ensure` clause they look like
   # `return` or `break`, but raising there would revive a killed thread, or replace a Timeout::Error.
@@ -22,9 +20,20 @@ module Ticketing
         super
       end
     end
-    ::Timeout::Error.include(RecordedThrow) if ::Timeout::Error.respond_to?(:catch)
+
+    @is_watching = false
 
     class << self
+      # Call this before a block begins. Requiring the timeout gem here would choose its version before Bundler
+      # does, and a program that hasn't loaded it can't be inside Timeout.timeout.
+      # @return [void]
+      def watch
+        return if @is_watching || !defined?(::Timeout::Error)
+
+        ::Timeout::Error.include(RecordedThrow) if ::Timeout::Error.respond_to?(:catch)
+        @is_watching = true
+      end
+
       # Whether this thread is being killed, or is on its way out of a Timeout.timeout that has expired.
       # @return [Boolean]
       def in_progress?
