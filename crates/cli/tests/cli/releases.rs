@@ -63,6 +63,7 @@ async fn a_release_that_was_sent_twice_proves_nothing() {
 }
 
 #[tokio::test]
+#[expect(clippy::disallowed_methods, reason = "compared with the lease")]
 async fn a_lease_that_runs_out_during_the_release_has_covered_the_work() {
     static BEGAN: OnceLock<Instant> = OnceLock::new();
     let leaderless = |request: &Request| {

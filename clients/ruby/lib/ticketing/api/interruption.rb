@@ -24,8 +24,8 @@ module Ticketing
     @is_watching = false
 
     class << self
-      # Call this before a block begins. Requiring the timeout gem here would choose its version before Bundler
-      # does, and a program that hasn't loaded it can't be inside Timeout.timeout.
+      # Call this before a block begins. Requiring the timeout gem here would choose its version before
+      # Bundler does, and a program that hasn't loaded it can't be inside Timeout.timeout.
       # @return [void]
       def watch
         return if @is_watching || !defined?(::Timeout::Error)

@@ -120,6 +120,7 @@ fn the_lines_after_a_pause_of_the_process_are_late() {
 }
 
 #[test]
+#[expect(clippy::disallowed_methods, reason = "compared with the times in the log")]
 fn the_lines_of_a_backlog_are_late_on_a_throttled_server() {
     /// With 16 keys each, these nearly fill the engine's buffer.
     const SET_COUNT: u64 = 500;
