@@ -63,7 +63,8 @@ windows_python() { python_tests Serving Windows; }
 windows_lock() { python_tests Locking; }
 
 windows_go() {
-  wine "$programs/go-client.exe" -test.v | tee "$work/go"
+  # The tests of the README's programs need the Go compiler.
+  wine "$programs/go-client.exe" -test.v -test.skip=OfTheReadme | tee "$work/go"
   grep --quiet '^--- PASS' "$work/go"
 }
 

@@ -66,6 +66,8 @@ impl Site {
         let mut command = command(arguments, NOTHING);
         command.env("TMPDIR", self.path("tmp")).env("TICKETING_TOKEN", TOKEN);
         command.env("TICKETING_LISTEN", format!("{host}:{}", self.address.port()));
+        // With the default, a low limit on open files would add a warning to the log.
+        command.env("TICKETING_MAX_CONNECTIONS", "100");
 
         if self.storage != Storage::None {
             command.env("TICKETING_STATE_DIR", self.path(self.directory));
