@@ -100,7 +100,8 @@ test("a server that froze under a working connection isn't only reported as a si
 
   server.signal("SIGSTOP");
   await assert.rejects(ticket.release(), { code: "ReleaseUnconfirmed" });
-  await assert.rejects(broker.ready(0), { code: "NotConnected", message: /may be down \(before: the connection went silent\)$/ });
+  // The spare connection's reason may follow, if the server froze during its handshake.
+  await assert.rejects(broker.ready(0), { code: "NotConnected", message: /may be down \(before: the connection went silent\)/ });
 });
 
 test("a port that hangs up at once is reported as closed", async () => {
