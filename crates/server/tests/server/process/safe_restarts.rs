@@ -402,7 +402,7 @@ fn the_command_in_a_refusal_can_be_pasted_into_a_shell() {
     let (_, words) = log.split_once("`ticketing-server ").expect("a command");
     let script = format!("\"$0\" {}", words.split('`').next().expect("its end"));
     let mut shell = Command::new("sh");
-    let pasted = shell.args(["-c", &script]).arg(PROGRAM).output().expect("it runs");
+    let pasted = shell.args(["-c", &script]).arg(PROGRAM).env_clear().output().expect("it runs");
 
     assert!(pasted.status.success(), "{pasted:?}");
     assert_eq!(site.restart(), Outcome::Waits);
