@@ -120,14 +120,8 @@ pub const LIFE_TOKEN_COUNT_MAX: u64 = 1 << 47;
 /// If a single server loses its log, it continues this far above the newest fencing token that it
 /// can still read. The clock catches up in 262 s, before the wait for old leases is over.
 pub const LOST_LOG_TOKEN_COUNT: u64 = 1 << 38;
-/// Below protocol version 5, a member without a leader discards its log once a majority of the
-/// slots have had permits to start a new epoch for this long.
-pub const LIFE_OVER_TIME_MIN: Duration = Duration::from_secs(2);
 /// Interval at which a process that is not a member asks for admission.
 pub const JOIN_REQUEST_PAUSE: Duration = Duration::from_millis(50);
-/// Maximum number of predecessor processes that a resumed peer may list by incarnation. From
-/// protocol version 5 on, nodes only count their predecessors.
-pub const EARLIER_PROCESS_COUNT_MAX: usize = 64;
 /// The smallest log file size at which a node writes a snapshot to limit how much it has to replay
 /// at startup. See also [`LOG_SIZE_PER_STORED_SNAPSHOT`].
 pub const LOG_FILE_SIZE_BYTES: u64 = 16 << 20;

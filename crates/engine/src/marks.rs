@@ -56,7 +56,6 @@ pub(crate) mod reached {
             BootstrapMayBeMissed,
             EntriesMissing,
             OutdatedProcessRefused,
-            OutnumberedMemberExits,
             RemovedLearnerAdmitted,
             RemovedLearnerTold,
             RemovedSenderTold,

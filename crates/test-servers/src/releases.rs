@@ -16,7 +16,7 @@ pub const STORES_NOTHING: &str = "37c7201";
 pub const STORES_AT_STOP: &str = "672a9c0";
 /// From here on, nodes know version 5 and long holds, and write every change to their directories.
 pub const DURABLE_LOG: &str = "8ddc834";
-/// From here on, a single server can be durable too. It is the last release that cannot drain.
+/// From here on, a single server can be durable too.
 pub const DURABLE_SINGLE: &str = "c947ddb";
 /// The releases that changed what a node stores. 9bc5544 added the current log file to the marker.
 pub const NEW_FORMATS: &[&str] = &[STORES_AT_STOP, DURABLE_LOG, DURABLE_SINGLE, "9bc5544"];
@@ -34,11 +34,6 @@ pub fn since(first: &'static str) -> impl Iterator<Item = &'static str> {
 /// Returns the newest release, which is the one that programs are checked against.
 pub fn newest() -> &'static str {
     all().last().expect("a release")
-}
-
-/// Whether a release has the cluster protocol and the log files of this version.
-pub fn has_durable_log(release: &str) -> bool {
-    since(DURABLE_LOG).any(|commit| commit == release)
 }
 
 /// Unpacks the files that a release has stored for one case, such as `single-stopped`. They are in

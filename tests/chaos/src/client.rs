@@ -175,7 +175,7 @@ impl Connection {
         Ok(granted_count)
     }
 
-    /// Withdraws a request that was never sent. A node that knows withdrawals confirms it.
+    /// Withdraws a request that was never sent. The leader confirms it.
     pub(crate) fn withdraw(&mut self) -> io::Result<Answer> {
         let key = Withdrawal::key(&self.nonce);
         self.release(str::from_utf8(&key).expect("digits"), TOKEN_MIN - 1)

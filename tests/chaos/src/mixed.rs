@@ -20,9 +20,8 @@ const POLL: Duration = Duration::from_millis(100);
 const WATCH_PAUSE: Duration = Duration::from_secs(1);
 /// Time limit for an election or a join on a busy machine.
 const CHANGE_TIME_MAX: Duration = Duration::from_secs(60);
-/// The lowest other slot usually wins an election, so slots 0 and 1 need few. But on a busy machine
-/// a new node loses most elections to nodes of 37c7201, whose timeouts do not grow with the time of
-/// a round trip and a sync.
+/// The lowest other slot usually wins an election, so slots 0 and 1 need few. A busy machine needs
+/// many more.
 const ELECTION_COUNT_MAX: usize = 200;
 /// Lines of each node's log in an error.
 const LOG_LINE_COUNT: usize = 12;
@@ -184,13 +183,6 @@ impl Mixed {
             }
         }
         self.start_missing()
-    }
-
-    /// Waits until the slot's status says all of this about what it waits for.
-    pub(super) fn wait_until_it_says(&self, slot: usize, words: &[&str]) -> Result<(), String> {
-        let says_all = |text: &String| words.iter().all(|word| text.contains(word));
-        let said = poll(|| Some(self.waiting_for(slot)).filter(says_all));
-        said.map(drop).ok_or_else(|| format!("the status of slot {slot} does not say {words:?}"))
     }
 
     fn waiting_for(&self, slot: usize) -> String {

@@ -272,7 +272,7 @@ pub(super) const OF_DISKS: &[Mutant] = &[
         name: "exit-keeps-the-log",
         package: ENGINE,
         file: "cluster/node/mod.rs",
-        right: "journal.mark(state, token_floor)",
+        right: "journal.mark(MarkerState::Retired, self.member.token_floor())",
         wrong: "()",
     },
     Mutant {
@@ -328,7 +328,7 @@ pub(super) const OF_DISKS: &[Mutant] = &[
         name: "restarts-of-a-copy-not-counted",
         package: ENGINE,
         file: "cluster/membership/lineage.rs",
-        right: "!earlier.contains(heard)",
+        right: "count <= heard.restart_count",
         wrong: "false",
     },
     Mutant {
@@ -361,32 +361,11 @@ pub(super) const OF_DISKS: &[Mutant] = &[
         wrong: "false",
     },
     Mutant {
-        name: "durable-member-gives-up",
-        package: ENGINE,
-        file: "cluster/node/old_protocols.rs",
-        right: "may_give_up = «!self.member.replica.version().has_durable_log()»",
-        wrong: "true",
-    },
-    Mutant {
         name: "terms-do-not-lift-tokens",
         package: ENGINE,
-        file: "cluster/node/propose.rs",
-        right: "self.raise_token_floor(now)",
+        file: "cluster/node/drive.rs",
+        right: "self.enqueue(Command::RaiseTokenFloor { floor })",
         wrong: "()",
-    },
-    Mutant {
-        name: "tokens-lifted-during-an-upgrade",
-        package: ENGINE,
-        file: "cluster/node/propose.rs",
-        right: "self.member.replica.version().has_durable_log()",
-        wrong: "true",
-    },
-    Mutant {
-        name: "old-nodes-not-asked-for-leases",
-        package: ENGINE,
-        file: "cluster/node/propose.rs",
-        right: "self.awaits_lease_confirmations(own, leadership)",
-        wrong: "false",
     },
     // A durable single server
     Mutant {

@@ -18,13 +18,6 @@ pub(super) const OF_DRAINS: &[Mutant] = &[
         wrong: "true",
     },
     Mutant {
-        name: "drain-ordered-by-any-node",
-        package: ENGINE,
-        file: "cluster/drain/request.rs",
-        right: "term.map_or(Answer::Old, Answer::Term)",
-        wrong: "term.map_or(Answer::Old, |_| Answer::Old)",
-    },
-    Mutant {
         name: "drain-confirmed-alone",
         package: ENGINE,
         file: "cluster/drain/request.rs",
@@ -78,13 +71,6 @@ pub(super) const OF_DRAINS: &[Mutant] = &[
         package: ENGINE,
         file: "cluster/drain/request.rs",
         right: "term_of(own) > term",
-        wrong: "false",
-    },
-    Mutant {
-        name: "drain-waits-for-an-old-leader",
-        package: ENGINE,
-        file: "cluster/drain/request.rs",
-        right: "self.answers.contains(&Answer::Old)",
         wrong: "false",
     },
     Mutant {

@@ -41,20 +41,6 @@ pub(super) const OF_HOLDS: &[Mutant] = &[
                 _ => leader.leadership.unanswered_mut().add(owner, Kind::Other) }",
     },
     Mutant {
-        name: "renewal-written-before-all-know-it",
-        package: ENGINE,
-        file: "cluster/node/propose.rs",
-        right: "leader.member.replica.version().has_long_holds()",
-        wrong: "true",
-    },
-    Mutant {
-        name: "hold-refused-by-a-new-cluster",
-        package: ENGINE,
-        file: "cluster/node/old_protocols.rs",
-        right: "if «is_coming» {",
-        wrong: "false",
-    },
-    Mutant {
         name: "setting-of-long-holds-ignored",
         package: ENGINE,
         file: "requests/renewals.rs",

@@ -63,13 +63,6 @@ pub(super) const OF_LINE: &[Mutant] = &[
         wrong: "i128::from(u64::MAX)",
     },
     Mutant {
-        name: "since-written-before-all-know-it",
-        package: ENGINE,
-        file: "cluster/log/batch.rs",
-        right: "version.has_enqueue_times()",
-        wrong: "true",
-    },
-    Mutant {
         name: "waiter-not-sorted-in",
         package: TABLE,
         file: "store/order.rs",

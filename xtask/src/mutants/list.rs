@@ -55,8 +55,8 @@ pub(super) const OF_CLUSTER: &[Mutant] = &[
         name: "group-not-checked",
         package: ENGINE,
         file: "cluster/node/members.rs",
-        right: "if «group == self.member.epoch.group()»",
-        wrong: "true",
+        right: "|| «group != self.member.epoch.group()»",
+        wrong: "false",
     },
     Mutant {
         name: "incarnation-of-member-not-checked",
@@ -119,7 +119,7 @@ pub(super) const OF_CLUSTER: &[Mutant] = &[
         name: "waiters-of-last-term-kept",
         package: ENGINE,
         file: "cluster/node/drive.rs",
-        right: "term.\n        «self.enqueue(Command::ClearWaiters)»",
+        right: "self.enqueue(Command::ClearWaiters)",
         wrong: "()",
     },
     Mutant {
@@ -154,7 +154,7 @@ pub(super) const OF_CLUSTER: &[Mutant] = &[
         name: "leader-reads-before-it-is-up-to-date",
         package: ENGINE,
         file: "cluster/node/propose.rs",
-        right: "|| «!self.is_up_to_date()» {",
+        right: "|| «!self.leadership.has_applied_own_entry()»",
         wrong: "false",
     },
     Mutant {
@@ -234,8 +234,8 @@ pub(super) const OF_CLUSTER: &[Mutant] = &[
         name: "successor-does-not-name-earlier-processes",
         package: ENGINE,
         file: "cluster/node/members.rs",
-        right: "self.process.send(slot, PeerMessage::Resumed { group, node, earlier })",
-        wrong: "drop((group, node, earlier))",
+        right: "self.process.send(slot, PeerMessage::Resumed { group, node, restart_count })",
+        wrong: "drop((group, node, restart_count))",
     },
     // Epochs
     Mutant {
@@ -256,15 +256,8 @@ pub(super) const OF_CLUSTER: &[Mutant] = &[
         name: "next-epoch-begins-with-a-minority-of-directories",
         package: ENGINE,
         file: "cluster/membership/bootstrap.rs",
-        right: "records.len() <= all.len() / 2",
+        right: "floors.len() <= all.len() / 2",
         wrong: "false",
-    },
-    Mutant {
-        name: "survivor-never-gives-up",
-        package: ENGINE,
-        file: "cluster/node/mod.rs",
-        right: "self.give_up_if_outnumbered(now)",
-        wrong: "()",
     },
     Mutant {
         name: "bootstrap-after-the-window",
@@ -299,7 +292,7 @@ pub(super) const OF_CLUSTER: &[Mutant] = &[
         name: "wrong-value-ignored",
         package: ENGINE,
         file: "cluster/node/members.rs",
-        right: "self.end(Exit::Diverged(checksum.index), now)",
+        right: "self.end(Exit::Diverged(checksum.index))",
         wrong: "()",
     },
     Mutant {
@@ -340,10 +333,17 @@ pub(super) const OF_CLUSTER: &[Mutant] = &[
         wrong: "others.map(version_of).max()",
     },
     Mutant {
+        name: "first-entry-lacks-the-version",
+        package: ENGINE,
+        file: "cluster/node/drive.rs",
+        right: "self.member.replica.version() < Version::OLDEST",
+        wrong: "false",
+    },
+    Mutant {
         name: "old-version-admitted",
         package: ENGINE,
         file: "cluster/node/members.rs",
-        right: "peer.knows(incarnation, self.version_in_use())",
+        right: "self.process.peers[slot].knows(incarnation, self.version_in_use())",
         wrong: "true",
     },
     Mutant {

@@ -81,7 +81,7 @@ pub(super) fn cases() -> Vec<(&'static str, Vec<u8>)> {
     let replace = new().number(1, 9).number(2, 9).message(4, change);
     let append = new().number(1, 7).number(2, 8).number(3, 6).message(4, data).message(4, replace);
     let incarnations: Vec<u8> = [1_u64, 2, 3].iter().flat_map(|one| one.to_le_bytes()).collect();
-    let mut acceptor = b"TCKNODE\0\0\x04\x00\x01".to_vec();
+    let mut acceptor = b"TCKNODE\0\0\x05\x00\x01".to_vec();
     acceptor.extend(0x8877_6655_4433_2211_u64.to_be_bytes());
     acceptor.extend([0x0a; 32]);
     vec![
@@ -93,7 +93,7 @@ pub(super) fn cases() -> Vec<(&'static str, Vec<u8>)> {
         ("peer-006-prepare", new().fixed(1, u64::MAX).bytes(2, &incarnations).frame(4)),
         ("peer-007-promise", new().fixed(1, u64::MAX).frame(5)),
         ("peer-008-removed", new().number(1, 1 << 8 | 4).frame(7)),
-        ("peer-009-status-fresh", new().number(1, 1).frame(8)),
+        ("peer-009-status-fresh", fresh_status(new().number(1, 1))),
         ("peer-010-status-member", {
             // The leader's slot is encoded even if it is 0.
             let mut status = new().fixed(2, 5).number(3, 1 << 8 | 1);
@@ -125,26 +125,25 @@ pub(super) fn cases() -> Vec<(&'static str, Vec<u8>)> {
             status_with(report.fixed(4, 3).fixed(5, u64::MAX).number(6, 300))
         }),
         ("peer-022-heartbeat-unneeded", raft(8, new().number(1, 300).number(2, 299))),
-        ("peer-023-status-goes-on", {
-            new().fixed(2, 5).number(3, 1 << 8 | 1).bytes(5, &incarnations).frame(8)
-        }),
-        ("peer-024-status-begins-again", new().number(6, 1).fixed(7, 6).frame(8)),
+        ("peer-024-status-begins-again", fresh_status(new().number(6, 1).fixed(7, 6))),
         ("peer-025-commit-again", {
             new().fixed(1, 5).bytes(2, &incarnations).fixed(3, 7).number(4, 250).frame(2)
         }),
-        ("peer-026-report-clients", report_clients()),
-        ("peer-027-status-knows-leases", {
-            new().number(6, 1).fixed(7, 6).fixed(9, 8).number(10, 30).frame(8)
-        }),
-        ("peer-028-report-leases", report_leases()),
+        ("peer-028-report-reserved", report_reserved()),
         ("peer-029-admitted-floor", new().fixed(1, 5).number(2, 2 << 8).fixed(3, 7).frame(1)),
         ("peer-030-report-disk", status_with(new().number(10, 1))),
-        ("peer-031-status-omits-processes", {
-            new().fixed(2, 5).number(3, 1 << 8 | 1).bytes(5, &incarnations).number(11, 300).frame(8)
+        ("peer-031-status-resumed", {
+            new().fixed(2, 5).number(3, 1 << 8 | 1).bytes(5, &[0; 8]).number(11, 300).frame(8)
         }),
         ("peer-032-report-load", status_with(new().number(11, 300))),
         ("peer-033-report-floor", report_floor()),
     ]
+}
+
+/// Encodes the status of a fresh process, whose foreign lease is sent even if it is 0.
+fn fresh_status(mut status: Payload) -> Vec<u8> {
+    status.0.extend([12 << 3, 0]);
+    status.frame(8)
 }
 
 /// Encodes the status of a member, which carries its report.
@@ -157,18 +156,10 @@ fn report_floor() -> Vec<u8> {
     member.fixed(7, 7).message(8, Payload::default()).frame(8)
 }
 
-fn report_leases() -> Vec<u8> {
+fn report_reserved() -> Vec<u8> {
     let new = Payload::default;
     let limit = |seconds| new().number(1, 9).number(2, 300).number(3, seconds).fixed(4, 8);
     status_with(new().message(8, limit(250)).message(9, limit(30)))
-}
-
-fn report_clients() -> Vec<u8> {
-    let new = Payload::default;
-    let mapped = [&[0; 10][..], &[0xff, 0xff, 192, 0, 2, 1]].concat();
-    let one = new().fixed(1, 9).bytes(2, &mapped).number(3, 5_000);
-    let two = new().fixed(1, 9).bytes(2, &[9; 16]).number(3, 1);
-    status_with(new().message(7, one).message(7, two))
 }
 
 pub(super) fn to_json() -> String {

@@ -7,13 +7,12 @@ use super::limits::{
     SMALL_FRAME_SIZE_BYTES_MAX,
 };
 use super::message::{
-    Checksum, DrainOrder, DrainReport, EpochRecord, EpochStart, Fitness, FreshStatus, LeaseLimit,
-    LeaseRecord, Lineage, MemberReport, Orphan, PeerMessage, PeerStatus,
+    Checksum, DrainOrder, DrainReport, EpochStart, Fitness, FreshStatus, MemberReport, Orphan,
+    PeerMessage, PeerStatus,
 };
 use super::scan;
 use super::split_append::SplitAppend;
 use super::wire::{self, kind};
-use crate::limits::EARLIER_PROCESS_COUNT_MAX;
 use bytes::Bytes;
 use ticketing_lock_core::limits::LEASE_SECONDS_MAX;
 use ticketing_lock_core::{Owner, SessionId};
@@ -68,14 +67,12 @@ pub(crate) fn encode(message: PeerMessage, out: &mut Vec<u8>) -> Bytes {
         PeerMessage::Commit { round, incarnations, epoch_start } => {
             encode_frame(kind::COMMIT, &round_to_wire(round, incarnations, epoch_start), out);
         }
-        PeerMessage::Resumed { group, node, earlier } => {
-            let node = node.get();
-            let Lineage { named: earlier, omitted_count } = earlier;
+        PeerMessage::Resumed { group, node, restart_count } => {
             let status = wire::Status {
                 group: group.0,
-                node,
-                earlier: earlier.iter().map(|incarnation| incarnation.0).collect(),
-                omitted_count,
+                node: node.get(),
+                resumed: vec![0],
+                doubled_restart_count: restart_count.saturating_mul(2),
                 ..Default::default()
             };
             encode_frame(kind::STATUS, &status, out);
@@ -159,18 +156,13 @@ pub(crate) fn node_ids(list: &[u64]) -> Result<Vec<NodeId>, PeerFault> {
 
 fn status_to_wire(status: PeerStatus) -> wire::Status {
     match status {
-        PeerStatus::Fresh(fresh @ FreshStatus { may_bootstrap, may_begin_again, record, .. }) => {
-            let EpochRecord { token_floor, leases } = record.unwrap_or_default();
-            wire::Status {
-                may_bootstrap,
-                may_begin_again,
-                token_floor,
-                joined: leases.joined,
-                lease_seconds_max: leases.seconds_max.into(),
-                foreign_lease_seconds: fresh.foreign_lease_seconds.map(u32::from),
-                ..wire::Status::default()
-            }
-        }
+        PeerStatus::Fresh(fresh) => wire::Status {
+            may_bootstrap: fresh.may_bootstrap,
+            may_begin_again: fresh.may_begin_again,
+            token_floor: fresh.permit_token_floor.unwrap_or(0),
+            foreign_lease_seconds: Some(fresh.foreign_lease_seconds.into()),
+            ..wire::Status::default()
+        },
         PeerStatus::Member { group, node, leader_slot } => wire::Status {
             group: group.0,
             node: node.get(),
@@ -196,8 +188,6 @@ fn report_to_wire(report: &MemberReport) -> wire::Status {
             room_bytes,
             load,
             is_disk_failing: report.is_disk_failing,
-            lease_demand: report.lease_demand.map(limit_to_wire),
-            lease_confirmation: report.lease_confirmation.map(limit_to_wire),
             drain: report.drain.map(|DrainReport { order, was_idle, term, requested }| {
                 wire::Drain { number: order.number, is_on: order.is_on, was_idle, term, requested }
             }),
@@ -219,29 +209,21 @@ fn report_to_wire(report: &MemberReport) -> wire::Status {
 }
 
 fn status_from_wire(status: wire::Status) -> Result<PeerMessage, PeerFault> {
-    let wire::Status { group, node, leader_slot, earlier, report, .. } = status;
+    let wire::Status { group, node, leader_slot, resumed, report, .. } = status;
     if node == 0 {
-        let seconds_max = lease_seconds(status.lease_seconds_max)?;
-        let leases = LeaseRecord { joined: status.joined, seconds_max };
-        let record = EpochRecord { token_floor: status.token_floor, leases };
         let fresh = FreshStatus {
             may_bootstrap: status.may_bootstrap,
             may_begin_again: status.may_begin_again,
-            record: Some(record).filter(|record| record.token_floor > 0),
-            foreign_lease_seconds: status.foreign_lease_seconds.map(lease_seconds).transpose()?,
+            permit_token_floor: Some(status.token_floor).filter(|floor| *floor > 0),
+            foreign_lease_seconds: lease_seconds(status.foreign_lease_seconds.unwrap_or(0))?,
         };
         return Ok(PeerMessage::Status(PeerStatus::Fresh(fresh)));
     }
 
     let node = node_id(node)?;
-    if !earlier.is_empty() {
-        let is_within_limit = earlier.len() <= EARLIER_PROCESS_COUNT_MAX;
-        let earlier = Lineage {
-            named: earlier.into_iter().map(Incarnation).collect(),
-            omitted_count: status.omitted_count,
-        };
-        let resumed = PeerMessage::Resumed { group: GroupId(group), node, earlier };
-        return if is_within_limit { Ok(resumed) } else { Err(PeerFault::Payload) };
+    if !resumed.is_empty() {
+        let restart_count = status.doubled_restart_count / 2;
+        return Ok(PeerMessage::Resumed { group: GroupId(group), node, restart_count });
     }
 
     let slot = |slot: u32| {
@@ -270,8 +252,6 @@ fn status_from_wire(status: wire::Status) -> Result<PeerMessage, PeerFault> {
         room_bytes,
         load,
         is_disk_failing: report.is_disk_failing,
-        lease_demand: report.lease_demand.map(limit_from_wire).transpose()?,
-        lease_confirmation: report.lease_confirmation.map(limit_from_wire).transpose()?,
         drain: report.drain.map(|wire::Drain { number, is_on, was_idle, term, requested }| {
             DrainReport { order: DrainOrder { number, is_on }, was_idle, term, requested }
         }),
@@ -286,15 +266,6 @@ fn status_from_wire(status: wire::Status) -> Result<PeerMessage, PeerFault> {
             was_slow: fitness.was_slow,
         }),
     }))
-}
-
-fn limit_to_wire(LeaseLimit { term, number, seconds, joined }: LeaseLimit) -> wire::LeaseLimit {
-    wire::LeaseLimit { term, number, seconds: seconds.into(), joined }
-}
-
-fn limit_from_wire(limit: wire::LeaseLimit) -> Result<LeaseLimit, PeerFault> {
-    let wire::LeaseLimit { term, number, seconds, joined } = limit;
-    Ok(LeaseLimit { term, number, seconds: lease_seconds(seconds)?, joined })
 }
 
 fn orphan_to_wire(orphan: &Orphan) -> wire::Orphan {

@@ -1,6 +1,5 @@
 //! Limits of the peer protocol, with their units.
 
-use crate::limits::EARLIER_PROCESS_COUNT_MAX;
 use ticketing_raft_log::limits::{APPEND_SIZE_BYTES_MAX, ENTRY_SIZE_BYTES_MAX};
 
 /// Size of a frame's header: the payload size as a `u32`, then the frame type as a `u8`.
@@ -24,7 +23,6 @@ pub(crate) const SHARED_DATA_SIZE_BYTES_MIN: usize = 2 << 10;
 pub(crate) const ORPHANS_PER_REPORT_MAX: usize = 24;
 // An orphan takes at most 34 bytes, and the rest of a report with orphans less than 100.
 const _: () = assert!(ORPHANS_PER_REPORT_MAX * 34 + 100 <= SMALL_FRAME_SIZE_BYTES_MAX);
-const _: () = assert!(EARLIER_PROCESS_COUNT_MAX * 8 + 48 <= SMALL_FRAME_SIZE_BYTES_MAX);
 /// Payload size of the snapshot chunks that a node sends. The last chunk may be smaller.
 pub const CHUNK_SIZE_BYTES: usize = 256 << 10;
 /// Largest snapshot that a node accepts.

@@ -12,7 +12,7 @@ pub enum PeerMessage {
         group: GroupId,
         node: NodeId,
         /// The token floor that the new member records in its state directory, before it has
-        /// received any locks. 0 if the leader's version doesn't send this field.
+        /// received any locks.
         token_floor: u64,
     },
     /// From the coordinator or a founder to a process that is not yet a member: the cluster has
@@ -29,8 +29,8 @@ pub enum PeerMessage {
     Resumed {
         group: GroupId,
         node: NodeId,
-        /// The processes that ran this member before the sender. Never empty.
-        earlier: Lineage,
+        /// How many processes ran this member before the sender.
+        restart_count: u64,
     },
     /// From a process that is not yet a member: asks for admission. Only the leader acts on it.
     Join,
@@ -60,17 +60,6 @@ pub enum PeerMessage {
     Report(MemberReport),
     /// The sender's status.
     Status(PeerStatus),
-}
-
-/// The successive processes that have run as one member.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Lineage {
-    /// The incarnations of the most recent processes, oldest first. Nodes of protocol version 5
-    /// send a single 0 instead.
-    pub(crate) named: Vec<Incarnation>,
-    /// How many processes came before those in `named`. Nodes of protocol version 5 send twice
-    /// their number of restarts.
-    pub(crate) omitted_count: u64,
 }
 
 /// How well a member would lead.
@@ -103,7 +92,7 @@ pub struct MemberReport {
     /// groups has to give way.
     pub(crate) group: GroupId,
     pub node: NodeId,
-    /// The token floor with which the sender became a member. 0 before protocol version 5.
+    /// The token floor with which the sender became a member.
     pub(crate) token_floor: u64,
     /// The slot of the leader, if known.
     pub(crate) leader_slot: Option<u8>,
@@ -123,15 +112,9 @@ pub struct MemberReport {
     pub(crate) load: Option<u64>,
     /// Whether the sender cannot write its state directory. Only set in reports with a `question`.
     pub(crate) is_disk_failing: bool,
-    /// How well the sender would lead. Present in every report with a `question`, unless the sender
-    /// runs release 0.1.2 or earlier.
+    /// How well the sender would lead. Present in every report with a `question`.
     pub(crate) fitness: Option<Fitness>,
-    /// From the leader: the lease limit that a receiver of protocol version 4 must record on disk.
-    pub(crate) lease_demand: Option<LeaseLimit>,
-    /// To the leader: the lease limit that the sender confirms in response to `lease_demand`.
-    pub(crate) lease_confirmation: Option<LeaseLimit>,
-    /// The sender's drain state. Releases after 0.1.1 include it in every report with a `question`,
-    /// and releases after 0.1.2 also in every report with an `answer`.
+    /// The sender's drain state. Present in every report with a `question` or an `answer`.
     pub(crate) drain: Option<DrainReport>,
     /// One value or hash per setting, so that nodes can detect differing settings. Empty unless the
     /// report has a `question`.
@@ -159,8 +142,6 @@ impl MemberReport {
             load: None,
             is_disk_failing: false,
             fitness: None,
-            lease_demand: None,
-            lease_confirmation: None,
             drain: None,
             settings: Box::default(),
         }
@@ -182,25 +163,10 @@ pub(crate) struct DrainReport {
     pub(crate) order: DrainOrder,
     /// Whether, at some point during this drain, the node had no locks and no pending log entries.
     pub(crate) was_idle: bool,
-    /// The node's Raft term. `None` if it runs release 0.1.2, and in the report that a draining
-    /// node sends when a link opens.
+    /// The node's Raft term. `None` in the report that a draining node sends when a link opens.
     pub(crate) term: Option<u64>,
     /// Asks the leader of `term` to issue the next order: `true` to drain, or `false` to cancel.
     pub(crate) requested: Option<bool>,
-}
-
-/// A maximum lease length that the leader asks members to record in their state directories, or a
-/// member's confirmation of that demand.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct LeaseLimit {
-    pub(crate) term: u64,
-    /// The demand's sequence number within its term.
-    pub(crate) number: u64,
-    pub(crate) seconds: u8,
-    /// Identifies the set of processes that have joined the cluster. Only protocol version 4 uses
-    /// it. 0 if the sender can't vouch that `seconds` covers all of their leases, and in every
-    /// demand from a newer leader.
-    pub(crate) joined: u64,
 }
 
 /// A request without a client, typically because the reply could not be delivered, or the
@@ -224,8 +190,8 @@ pub struct Checksum {
 /// The parameters with which a cluster starts an epoch, agreed during the bootstrap.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct EpochStart {
-    /// The epoch's fencing tokens start above this. 0 if the coordinator's version doesn't send
-    /// this field. A member that joins later stores the newest token at its admission instead.
+    /// The epoch's fencing tokens start above this. A member that joins later stores the newest
+    /// token at its admission instead.
     pub token_floor: u64,
     /// The longest lease that the previous epoch may have granted. 0 in the first epoch.
     pub(crate) old_lease_seconds: u8,
@@ -249,31 +215,12 @@ pub struct FreshStatus {
     /// Whether the process is ready to take part in bootstrapping a later epoch. This doesn't imply
     /// that it has a recovery permit.
     pub(crate) may_begin_again: bool,
-    /// What the process knows of the previous epoch. Nodes of protocol version 5 only send this
-    /// while they have a valid recovery permit.
-    pub record: Option<EpochRecord>,
-    /// The minimum that the process requires for [`EpochStart::foreign_lease_seconds`]. `None` from
-    /// release 0.1.1 or earlier, which would not wait for those leases if it became the first
-    /// leader.
-    pub(crate) foreign_lease_seconds: Option<u8>,
-}
-
-/// What a state directory remembers of the last epoch in which its slot had a member.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
-pub struct EpochRecord {
-    /// A forced recovery assumes that no token granted in the epoch exceeds this floor by more than
-    /// [`crate::limits::LIFE_TOKEN_COUNT_MAX`]. Never 0.
-    pub token_floor: u64,
-    pub leases: LeaseRecord,
-}
-
-/// The lease limit that a node of protocol version 4 has recorded in its state directory.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
-pub struct LeaseRecord {
-    /// Identifies the processes that had joined the cluster. 0 if the leases are not known.
-    pub joined: u64,
-    /// The longest lease that may still run.
-    pub seconds_max: u8,
+    /// The token floor of the process's recovery permit, while that is valid. Never 0. A forced
+    /// recovery assumes that no token of the last epoch exceeds it by more than
+    /// [`crate::limits::LIFE_TOKEN_COUNT_MAX`].
+    pub(crate) permit_token_floor: Option<u64>,
+    /// The minimum that the process requires for [`EpochStart::foreign_lease_seconds`].
+    pub(crate) foreign_lease_seconds: u8,
 }
 
 /// The status of a process.

@@ -10,8 +10,7 @@ use super::limits::{
     SMALL_FRAME_SIZE_BYTES_MAX,
 };
 use super::message::{
-    Checksum, EpochRecord, EpochStart, FreshStatus, LeaseLimit, LeaseRecord, Lineage, MemberReport,
-    Orphan, PeerMessage, PeerStatus,
+    Checksum, EpochStart, FreshStatus, MemberReport, Orphan, PeerMessage, PeerStatus,
 };
 use super::version::Version;
 use super::wire::kind;
@@ -46,9 +45,9 @@ fn raft(body: Body) -> PeerMessage {
     PeerMessage::Raft { group: GroupId(0x0102_0304_0506_0708), message }
 }
 
-fn begins_again(leases: LeaseRecord) -> PeerMessage {
-    let record = Some(EpochRecord { token_floor: 6, leases });
-    let fresh = FreshStatus { may_begin_again: true, record, ..FreshStatus::default() };
+fn begins_again() -> PeerMessage {
+    let permit_token_floor = Some(6);
+    let fresh = FreshStatus { may_begin_again: true, permit_token_floor, ..FreshStatus::default() };
     PeerMessage::Status(PeerStatus::Fresh(fresh))
 }
 
@@ -67,8 +66,6 @@ fn empty_report() -> MemberReport {
         load: None,
         is_disk_failing: false,
         fitness: None,
-        lease_demand: None,
-        lease_confirmation: None,
         drain: None,
         settings: Box::default(),
     }
@@ -87,15 +84,6 @@ fn report() -> PeerMessage {
     })
 }
 
-fn lease_report() -> PeerMessage {
-    let demand = LeaseLimit { term: 9, number: 300, seconds: 250, joined: 8 };
-    PeerMessage::Report(MemberReport {
-        lease_demand: Some(demand),
-        lease_confirmation: Some(LeaseLimit { seconds: 30, ..demand }),
-        ..empty_report()
-    })
-}
-
 fn messages() -> Vec<(&'static str, PeerMessage)> {
     let data = Payload::Data(Bytes::from_static(b"entry"));
     let replace = MembershipChange::Replace { old: node(1, 0), new: node(2, 0) };
@@ -105,7 +93,6 @@ fn messages() -> Vec<(&'static str, PeerMessage)> {
     ];
     let member = PeerStatus::Member { group: GroupId(5), node: node(1, 1), leader_slot: Some(0) };
     let fresh = FreshStatus { may_bootstrap: true, ..FreshStatus::default() };
-    let (unknown, known) = (LeaseRecord::default(), LeaseRecord { joined: 8, seconds_max: 30 });
     let admitted =
         |token_floor| PeerMessage::Admitted { group: GroupId(5), node: node(2, 0), token_floor };
     let epoch_start = EpochStart::default();
@@ -157,13 +144,10 @@ fn messages() -> Vec<(&'static str, PeerMessage)> {
             "peer-033-report-floor",
             PeerMessage::Report(MemberReport { token_floor: 7, ..empty_report() }),
         ),
-        ("peer-028-report-leases", lease_report()),
         ("peer-022-heartbeat-unneeded", raft(Body::Heartbeat { commit: 300, unneeded: 299 })),
-        ("peer-024-status-begins-again", begins_again(unknown)),
-        ("peer-027-status-knows-leases", begins_again(known)),
+        ("peer-024-status-begins-again", begins_again()),
         ("peer-025-commit-again", commit(again)),
-        ("peer-023-status-goes-on", resumed(0)),
-        ("peer-031-status-omits-processes", resumed(300)),
+        ("peer-031-status-resumed", resumed(150)),
     ]
 }
 
@@ -171,9 +155,8 @@ fn commit(epoch_start: EpochStart) -> PeerMessage {
     PeerMessage::Commit { round: 5, incarnations: [1, 2, 3].map(Incarnation).into(), epoch_start }
 }
 
-fn resumed(omitted_count: u64) -> PeerMessage {
-    let earlier = Lineage { named: [1, 2, 3].map(Incarnation).into(), omitted_count };
-    PeerMessage::Resumed { group: GroupId(5), node: node(1, 1), earlier }
+fn resumed(restart_count: u64) -> PeerMessage {
+    PeerMessage::Resumed { group: GroupId(5), node: node(1, 1), restart_count }
 }
 
 fn decode_frame(frame: &[u8]) -> Result<PeerMessage, PeerFault> {
@@ -183,9 +166,10 @@ fn decode_frame(frame: &[u8]) -> Result<PeerMessage, PeerFault> {
     decode(kind, Bytes::copy_from_slice(payload))
 }
 
+/// A leader of release 0.1.13 sends field 8 until its new cluster has agreed on a version.
 #[test]
-fn the_clients_in_a_report_of_version_3_are_ignored() {
-    let message = decode_frame(&vectors()["peer-026-report-clients"]);
+fn the_reserved_fields_of_a_report_are_ignored() {
+    let message = decode_frame(&vectors()["peer-028-report-reserved"]);
     assert_eq!(message, Ok(PeerMessage::Report(empty_report())));
 }
 
@@ -196,7 +180,7 @@ fn every_vector_decodes_to_its_message_and_encodes_back() {
     assert_eq!(
         vectors.len(),
         messages.len() + 5,
-        "the hellos, the snapshot and a report of version 3 have their own tests"
+        "the hellos, the snapshot and the reserved fields have their own tests"
     );
     for (id, message) in messages {
         let bytes = &vectors[id];
@@ -248,7 +232,7 @@ fn hellos_match_the_vectors() {
         slot: 1,
         process: PeerProcess {
             incarnation: Incarnation(0x8877_6655_4433_2211),
-            version: Version(4),
+            version: Version(5),
         },
         nonce: [0x0a; 32],
     };

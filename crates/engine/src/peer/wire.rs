@@ -54,8 +54,7 @@ pub(crate) struct Removed {
     pub(crate) node: u64,
 }
 
-/// The status of a process. `node` is 0 if the process is not a member. Versions that predate
-/// reports ignore the `report` field.
+/// The status of a process. `node` is 0 if the process is not a member.
 #[derive(Clone, PartialEq, prost::Message)]
 pub struct Status {
     #[prost(bool, tag = "1")]
@@ -66,10 +65,9 @@ pub struct Status {
     pub node: u64,
     #[prost(uint32, optional, tag = "4")]
     pub(crate) leader_slot: Option<u32>,
-    /// The incarnations of the processes that ran a resumed member before the sender. Nodes of
-    /// protocol version 5 send a single 0 instead, and are ordered by `omitted_count`.
+    /// A single 0 if the sender announces that it has resumed a member, and otherwise empty.
     #[prost(fixed64, repeated, tag = "5")]
-    pub(crate) earlier: Vec<u64>,
+    pub(crate) resumed: Vec<u64>,
     #[prost(bool, tag = "6")]
     pub(crate) may_begin_again: bool,
     /// The token floor of a non-member's recovery permit, or of a reporting member's epoch. 0 if
@@ -78,16 +76,12 @@ pub struct Status {
     pub token_floor: u64,
     #[prost(message, optional, tag = "8")]
     pub(crate) report: Option<Report>,
-    /// Identifies the processes that had joined the cluster when the sender's state directory
-    /// recorded `lease_seconds_max`. 0 if the leases are unknown.
-    #[prost(fixed64, tag = "9")]
-    pub joined: u64,
-    #[prost(uint32, tag = "10")]
-    pub lease_seconds_max: u32,
-    /// How many processes came before those in `earlier`. Nodes of protocol version 5 send twice
-    /// their number of restarts.
+    // Fields 9 and 10 are reserved.
+    /// Twice the number of processes that ran a resumed member before the sender.
     #[prost(uint64, tag = "11")]
-    pub(crate) omitted_count: u64,
+    pub(crate) doubled_restart_count: u64,
+    /// A process that is not a member sends this even if it is 0. Otherwise a coordinator of
+    /// release 0.1.13 would delay the bootstrap until the other nodes' foreign leases are over.
     #[prost(uint32, optional, tag = "12")]
     pub(crate) foreign_lease_seconds: Option<u32>,
 }
@@ -108,11 +102,7 @@ pub(crate) struct Report {
     pub(crate) answer: u64,
     #[prost(uint64, optional, tag = "6")]
     pub(crate) room_bytes: Option<u64>,
-    // Field 7 is reserved: nodes of version 3 send addresses of clients in it.
-    #[prost(message, optional, tag = "8")]
-    pub(crate) lease_demand: Option<LeaseLimit>,
-    #[prost(message, optional, tag = "9")]
-    pub(crate) lease_confirmation: Option<LeaseLimit>,
+    // Fields 7 to 9 are reserved.
     #[prost(bool, tag = "10")]
     pub(crate) is_disk_failing: bool,
     #[prost(uint64, optional, tag = "11")]
@@ -155,18 +145,6 @@ pub(crate) struct Drain {
     pub(crate) term: Option<u64>,
     #[prost(bool, optional, tag = "5")]
     pub(crate) requested: Option<bool>,
-}
-
-#[derive(Clone, Copy, PartialEq, prost::Message)]
-pub(crate) struct LeaseLimit {
-    #[prost(uint64, tag = "1")]
-    pub(crate) term: u64,
-    #[prost(uint64, tag = "2")]
-    pub(crate) number: u64,
-    #[prost(uint32, tag = "3")]
-    pub(crate) seconds: u32,
-    #[prost(fixed64, tag = "4")]
-    pub(crate) joined: u64,
 }
 
 #[derive(Clone, Copy, PartialEq, prost::Message)]

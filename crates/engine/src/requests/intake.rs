@@ -171,11 +171,11 @@ impl<L: Locks> Engine<L> {
             Message::Release(release) => {
                 return self.execute_release(current, request_id, release, rights, now);
             }
-            Message::Withdrawal { target, fallback } => {
-                return self.execute_withdrawal(current, request_id, Some(target), fallback, now);
+            Message::Withdrawal { target } => {
+                return self.execute_withdrawal(current, request_id, Some(target), now);
             }
-            Message::Probe { fallback } => {
-                return self.execute_withdrawal(current, request_id, None, fallback, now);
+            Message::Probe => {
+                return self.execute_withdrawal(current, request_id, None, now);
             }
             Message::Renewal { token, key } => {
                 return self.execute_renewal(current, request_id, token, key, rights, now);
@@ -310,7 +310,6 @@ impl<L: Locks> Engine<L> {
         current: &mut Current<'_>,
         request_id: RequestId,
         target: Option<Owner>,
-        fallback: Release<'_>,
         now: Instant,
     ) -> bool {
         let owner = current.owner(request_id);
@@ -327,10 +326,6 @@ impl<L: Locks> Engine<L> {
             return true;
         }
 
-        // The fallback gets the reply `NotHeld`, as it would from an older server.
-        if !self.locks.supports_withdrawals() {
-            return self.execute_release(current, request_id, fallback, None, now);
-        }
         if self.locks.stalls() {
             return false;
         }

@@ -59,11 +59,6 @@ pub(crate) trait Locks: Inspect {
         false
     }
 
-    /// Whether withdrawals can be executed. In a cluster, all members must support them.
-    fn supports_withdrawals(&self) -> bool {
-        true
-    }
-
     fn admit_acquire(&mut self, acquire: Acquire<'_>) -> Admission;
 
     /// The `L` frame that tells a client which node leads. `None` if no leader is known, and on a
@@ -123,12 +118,6 @@ pub(crate) trait Locks: Inspect {
     /// Revokes a bounded number of the grants made to frozen waiters. Does nothing on a cluster
     /// node, which revokes them through its log.
     fn reclaim_skipped(&mut self, _sessions: &mut Sessions, _now: Instant) {}
-
-    /// Derives from `random` the part of a new session id that distinguishes it from other sessions
-    /// with the same index.
-    fn unique_bits(&self, random: u64) -> u64 {
-        random
-    }
 
     fn session_opened(&mut self, _sessions: &mut Sessions, _session: SessionId) {}
 

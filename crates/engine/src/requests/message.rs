@@ -1,5 +1,5 @@
 //! Classifies well-formed client frames by what they mean. Every extension of the protocol is
-//! encoded as a release, so that an older server answers the frame and keeps the connection open.
+//! encoded as a release, so that a server without it answers and keeps the connection open.
 
 use ticketing_lock_core::{Owner, SessionId};
 use ticketing_wire_codec::{
@@ -12,16 +12,12 @@ use ticketing_wire_codec::{
 pub(super) enum Message<'a> {
     Acquire(Acquire<'a>),
     Release(Release<'a>),
-    /// Withdraws the acquire `target`. A cluster that doesn't support withdrawals yet executes
-    /// `fallback` instead, which is the frame read as an ordinary release.
+    /// Withdraws the acquire `target`.
     Withdrawal {
         target: Owner,
-        fallback: Release<'a>,
     },
     /// A liveness probe, which is a withdrawal that targets itself.
-    Probe {
-        fallback: Release<'a>,
-    },
+    Probe,
     Renewal {
         token: Token,
         key: &'a [u8],
@@ -59,8 +55,8 @@ impl<'a> Message<'a> {
                 let itself = Owner { session, request_id: frame.request_id.get() };
                 match withdrawal_target(release) {
                     None => Self::Release(release),
-                    Some(target) if target == itself => Self::Probe { fallback: release },
-                    Some(target) => Self::Withdrawal { target, fallback: release },
+                    Some(target) if target == itself => Self::Probe,
+                    Some(target) => Self::Withdrawal { target },
                 }
             }
             Err(code) => Self::with_invalid_key(bytes).unwrap_or(Self::Invalid(frame.kind, code)),
@@ -119,12 +115,12 @@ mod tests {
             let key = Withdrawal::key(&nonce(session, 9));
             let frame = release(7, token(number), str::from_utf8(&key).expect("ASCII"));
 
-            let fallback = Release { token: token(number), keys: Keys::One(&key) };
+            let ordinary = Release { token: token(number), keys: Keys::One(&key) };
             let target = Owner { session, request_id: number };
             let expected = match (session, number) {
-                (SENDER, 7) => Message::Probe { fallback },
-                (_, TOKEN_MIN) => Message::Release(fallback),
-                _ => Message::Withdrawal { target, fallback },
+                (SENDER, 7) => Message::Probe,
+                (_, TOKEN_MIN) => Message::Release(ordinary),
+                _ => Message::Withdrawal { target },
             };
             assert_eq!(classify(&frame), expected);
         }

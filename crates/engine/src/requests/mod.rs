@@ -299,7 +299,7 @@ impl<L: Locks> Engine<L> {
     /// Reserves a session id for a new connection's hello. `random` makes the id unlikely to
     /// repeat, even across processes. Returns `None` if all session indexes are in use.
     pub fn reserve(&mut self, random: u64) -> Option<SessionId> {
-        self.sessions.reserve(self.locks.unique_bits(random))
+        self.sessions.reserve(random)
     }
 
     /// Frees a session that was reserved but never opened.

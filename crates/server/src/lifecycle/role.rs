@@ -302,11 +302,6 @@ fn report_exit(exit: Exit) -> End {
             );
             return End::Diverged;
         }
-        Exit::Over => error!(
-            target: log_targets::ROLE,
-            "a majority of the nodes have lost their locks; stopping, so that the cluster can \
-             start over once this node is restarted"
-        ),
         Exit::Replaced => error!(
             target: log_targets::ROLE,
             "another process has taken over this node's slot; stopping. Only restart this node if \

@@ -155,15 +155,11 @@ impl Server {
         self.http.as_ref().map(|http| http.address)
     }
 
-    /// Returns a function that tells whether a newly started server is ready for clients. A cluster
-    /// must also have agreed on its protocol version, because long holds don't work until then.
+    /// Returns a function that tells whether a newly started server is ready for clients.
     pub(crate) fn readiness(&self) -> impl Fn() -> bool + use<> {
         let shared = Arc::clone(&self.acceptor.shared);
         let credentials = self.reload.status();
-        move || {
-            let status = Status::read(&shared, &credentials);
-            status.waiting_for().is_none() && status.node.is_none_or(|node| node.is_version_agreed)
-        }
+        move || Status::read(&shared, &credentials).waiting_for().is_none()
     }
 
     /// Returns a function that reads the engine's counters.

@@ -139,8 +139,6 @@ pub(crate) fn waiting() -> Vec<Scenario> {
         scenario("vanished-host", vanished_host::run).needs(Need::Namespaces),
         scenario("lost-two-directories", endings::lost_two_directories),
         scenario("new-life-by-command", old_directories::begin_again).long(),
-        scenario("interrupted-undone", interrupted::undone).long(),
-        scenario("interrupted-one-saved", interrupted::one_saved).long(),
         scenario("interrupted-clock", interrupted::clock_set_back).needs(Need::Faketime).long(),
         scenario("single-sync-fails", single_syncs::fails).needs(Need::Compiler),
         scenario("single-sync-kills", single_syncs::kills).needs(Need::Compiler),

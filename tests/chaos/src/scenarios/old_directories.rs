@@ -1,15 +1,16 @@
 //! Directories that lack the newest locks, or that a released commit wrote. Tokens still grow.
 
-use super::{LOAD_TIME, in_round};
+use super::in_round;
+use super::upgrade::{hold, renew};
 use crate::client::Answer;
 use crate::clock::now;
-use crate::cluster::Cluster;
+use crate::cluster::{Cluster, until_served};
 use crate::subject::{Subject, Ticketing};
 use crate::{Plan, kept, released};
 use std::path::Path;
 use std::thread::sleep;
 use std::time::{Duration, Instant};
-use ticketing_test_servers::releases::STORES_AT_STOP;
+use ticketing_test_servers::releases::{self, STORES_AT_STOP};
 
 const SLOTS: [usize; 3] = [0, 1, 2];
 /// A key that is held when the locks are lost.
@@ -25,8 +26,6 @@ pub(super) fn backup(server: &Path, plan: Plan) -> Result<String, String> {
     let mut cluster = Cluster::new(server, SLOTS.len())?;
     cluster.keep_state()?;
     cluster.start_all()?;
-    // The nodes agree on their version meanwhile.
-    sleep(LOAD_TIME);
     for round in 0..plan.long_rounds {
         in_round(round, restore(&mut cluster, round))?;
     }
@@ -61,6 +60,9 @@ pub(super) fn begin_again(server: &Path, _: Plan) -> Result<String, String> {
 /// after a crash.
 pub(super) fn stopped_release(server: &Path, plan: Plan) -> Result<String, String> {
     let previous = released::server(STORES_AT_STOP, plan.is_release)?;
+    let last_release = released::server(releases::newest(), plan.is_release)?;
+    check_version_is_raised(&previous, server, &last_release)?;
+
     let mut subject = Ticketing::under_load(Cluster::new(&previous, SLOTS.len())?)?;
     subject.settle()?;
     subject.stop(&SLOTS)?;
@@ -71,6 +73,27 @@ pub(super) fn stopped_release(server: &Path, plan: Plan) -> Result<String, Strin
     subject.start(&SLOTS)?;
     let lock_count = subject.check_kept()?;
     Ok(format!("{lock_count} of {lock_count} locks kept; {}", subject.finish()?))
+}
+
+/// Checks that this server raises a stored cluster's protocol version, even while a node is away.
+/// The last release shows the result: it only renews a lease if the log has version 5.
+fn check_version_is_raised(old: &Path, server: &Path, last_release: &Path) -> Result<(), String> {
+    let majority = &SLOTS[..2];
+    let mut cluster = Cluster::new(old, SLOTS.len())?;
+    cluster.keep_state()?;
+    cluster.start_all()?;
+    let lock = hold(&cluster, KEY)?;
+    cluster.stop_together(&SLOTS)?;
+
+    cluster.use_server(server);
+    cluster.start_together(majority)?;
+    cluster.acquire_free("upgraded")?;
+    cluster.stop_together(majority)?;
+
+    cluster.use_server(last_release);
+    cluster.variables.push(("TICKETING_LONG_HOLDS", "true".into()));
+    cluster.start_together(majority)?;
+    until_served(|| renew(&cluster, &lock))
 }
 
 /// Also returns when the lock was asked for, and its token.

@@ -42,7 +42,7 @@ pub(super) fn record(number: u64) -> Record {
     let owner = Owner { session: SessionId::new(1, 1), request_id: number };
     let command =
         Command::Acquire { owner, wait_seconds: 0, lease_seconds: 8, keys: &[&key], since: 0 };
-    batch.push(command, Version::NEWEST);
+    batch.push(command);
     let payload = Payload::Data(Bytes::copy_from_slice(batch.bytes()));
     let entries = vec![Entry { index: number + 1, term: 2, payload }];
     Record {

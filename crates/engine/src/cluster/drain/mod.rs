@@ -35,9 +35,6 @@ pub enum DrainWait {
     /// The number of locks that are still held.
     Locks(usize),
     OldLeases(OldLeases),
-    /// The slots whose release is too old to drain, and which would keep granting locks as the
-    /// leader.
-    OldRelease(Vec<u8>),
     /// This node hasn't been idle during the drain yet, usually because it still has log entries to
     /// apply.
     Requests,
@@ -75,12 +72,10 @@ impl Drain {
         self.own.was_idle = self.is_on();
     }
 
-    /// Whether the peer has reported the same drain order as this node. A node that doesn't support
-    /// drains counts as agreeing with a cancellation.
+    /// Whether the peer has reported the same drain order as this node.
     pub(crate) fn is_shared_by(&self, peer: &Peer) -> bool {
-        peer.report.as_ref().is_some_and(|report| {
-            report.drain.map_or(!self.is_on(), |drain| drain.order == self.order())
-        })
+        let drain = peer.report.as_ref().and_then(|report| report.drain);
+        drain.is_some_and(|drain| drain.order == self.order())
     }
 
     /// Whether this node and the slots for which `agrees` returns `true` form a majority that
@@ -117,12 +112,6 @@ impl fmt::Display for DrainWait {
             Self::Locks(1) => f.write_str("1 lock"),
             Self::Locks(count) => write!(f, "{count} locks"),
             Self::OldLeases(leases) => leases.fmt(f),
-            Self::OldRelease(slots) => write!(
-                f,
-                "an upgrade of {}: releases up to 0.1.1 cannot drain, and will grant locks if they \
-                 become the leader",
-                Slots(slots)
-            ),
             Self::Requests => f.write_str("the last requests to be committed"),
         }
     }

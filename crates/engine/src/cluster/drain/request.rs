@@ -4,22 +4,18 @@
 //! An order cannot be retracted, because every node passes it on. So the node that receives the
 //! request first checks that the leader and a majority are reachable and in the same term as
 //! itself. The leader then issues the order, with its term encoded in the number. The order
-//! therefore outranks those of earlier leaders, even one that only a partitioned node remembers. If
-//! a peer's reports have no term (release 0.1.2 or earlier), the node that received the request
-//! issues the order itself.
+//! therefore outranks those of earlier leaders, even one that only a partitioned node remembers.
 
 use super::Drain;
 use crate::cluster::health::peers::Peers;
 use crate::peer::message::{DrainOrder, DrainReport};
 use ticketing_lock_core::Instant;
 
-/// The start of the range of drain order numbers that encode a leader's term. It is above the Unix
-/// timestamps that release 0.1.2 uses as order numbers.
+/// The start of the range of drain order numbers that encode a leader's term.
 const LEADER_NUMBER_MIN: u64 = 1 << 63;
 /// The size of the range of order numbers that is reserved for each Raft term.
 const NUMBERS_PER_TERM: u64 = 1 << 32;
-/// The minimum step between drain order numbers. The gap skips the numbers that a node of release
-/// 0.1.2 may have used while it was partitioned.
+/// The minimum step between drain order numbers. All nodes of a cluster must number alike.
 const NUMBERS_PER_ORDER: u64 = 256;
 
 /// The outcome of a request to start or cancel a drain.
@@ -48,20 +44,12 @@ pub(crate) struct DrainRequest {
     is_on: bool,
     since: Instant,
     until: Instant,
-    /// Each slot's latest answer to a report that this node sent at or after `since`.
-    answers: Vec<Answer>,
+    /// The term in each slot's latest answer to a report that this node sent at or after `since`.
+    terms: Vec<Option<u64>>,
     stage: Stage,
     /// How many operator commands share this request. [`Self::abandon`] only drops the request once
     /// all of them have stopped waiting.
     command_count: usize,
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Answer {
-    Missing,
-    /// The peer answered without a term, as releases up to 0.1.2 do.
-    Old,
-    Term(u64),
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -80,8 +68,8 @@ enum Stage {
 
 impl DrainRequest {
     pub(crate) fn new(is_on: bool, slot_count: u8, since: Instant, until: Instant) -> Self {
-        let answers = vec![Answer::Missing; usize::from(slot_count)];
-        Self { is_on, since, until, answers, stage: Stage::Checking, command_count: 1 }
+        let terms = vec![None; usize::from(slot_count)];
+        Self { is_on, since, until, terms, stage: Stage::Checking, command_count: 1 }
     }
 
     /// Inherits the waiting operator commands of `earlier`, if that request is still pending and
@@ -116,50 +104,31 @@ impl DrainRequest {
     /// Records a peer's answer to the report that this node sent at time `asked`.
     pub(crate) fn record_answer(&mut self, slot: u8, asked: Instant, report: Option<DrainReport>) {
         if asked >= self.since {
-            let term = report.and_then(|report| report.term);
-            self.answers[usize::from(slot)] = term.map_or(Answer::Old, Answer::Term);
+            self.terms[usize::from(slot)] = report.and_then(|report| report.term);
         }
     }
 
-    /// Moves the request to its next stage if possible. Returns a drain order if this node has to
-    /// issue it itself, because some peers run an old release.
-    pub(crate) fn advance(
-        &mut self,
-        drain: &Drain,
-        peers: &Peers,
-        lead: Lead,
-        unix_milliseconds: u64,
-        now: Instant,
-    ) -> Option<DrainOrder> {
+    /// Moves the request to its next stage if possible.
+    pub(crate) fn advance(&mut self, drain: &Drain, peers: &Peers, lead: Lead, now: Instant) {
         let order = drain.order();
-        let agrees = |slot: u8| {
-            [Answer::Old, Answer::Term(lead.term)].contains(&self.answers[usize::from(slot)])
-        };
+        let agrees = |slot: u8| self.terms[usize::from(slot)] == Some(lead.term);
         let shares = |slot| drain.is_shared_by(&peers[slot]);
 
-        let mut issued = None;
         self.stage = match self.stage {
-            _ if self.outcome(self.is_on, now).is_some() => return None,
+            _ if self.outcome(self.is_on, now).is_some() => return,
             Stage::Spreading if order.is_on != self.is_on => Stage::Ended(DrainOutcome::Overtaken),
             Stage::Spreading if drain.is_majority(lead.slot, shares) => {
                 Stage::Ended(DrainOutcome::Confirmed)
             }
-            Stage::Spreading | Stage::Ended(_) => return None,
+            Stage::Spreading | Stage::Ended(_) => return,
             Stage::Asking { term, known }
                 if order.is_on == self.is_on && order > known && term_of(order) >= term =>
             {
                 Stage::Spreading
             }
-            _ if !drain.is_majority(lead.slot, agrees) => return None,
-            // Releases up to 0.1.2 ignore drain requests from peers. So issue the order here, with
-            // a number no lower than the Unix time, as 0.1.2 does. Earlier releases can't drain.
-            _ if self.answers.contains(&Answer::Old) || has_nodes_without_terms(peers) => {
-                issued = Some(next_order(order, self.is_on, unix_milliseconds));
-                Stage::Spreading
-            }
+            _ if !drain.is_majority(lead.slot, agrees) => return,
             _ => Stage::Asking { term: lead.term, known: order },
         };
-        issued
     }
 
     /// The request to put in this node's report: `true` to start a drain, or `false` to cancel it.
@@ -182,11 +151,6 @@ impl DrainRequest {
     }
 }
 
-/// Whether any peer's last report had no Raft term, which means release 0.1.2 or earlier.
-fn has_nodes_without_terms(peers: &Peers) -> bool {
-    peers.reports().any(|(_, report)| report.drain.is_none_or(|drain| drain.term.is_none()))
-}
-
 /// Returns the drain order that the leader of `term` should issue for the request in `report`. The
 /// report must match the leader's term and its latest order, `own`, so that a delayed request can't
 /// undo a newer order.
@@ -204,7 +168,7 @@ pub(crate) fn next_order(last: DrainOrder, is_on: bool, number_min: u64) -> Drai
     DrainOrder { number: last.number.saturating_add(NUMBERS_PER_ORDER).max(number_min), is_on }
 }
 
-/// The Raft term encoded in a drain order's number, or 0 if the number is a timestamp.
+/// The Raft term encoded in a drain order's number, or 0 if no leader has issued the order.
 const fn term_of(order: DrainOrder) -> u64 {
     order.number.saturating_sub(LEADER_NUMBER_MIN) / NUMBERS_PER_TERM
 }

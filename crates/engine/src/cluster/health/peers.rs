@@ -29,9 +29,8 @@ pub(crate) struct Peer {
 #[derive(Clone, Debug, Default)]
 pub(crate) struct PeriodicReport {
     pub(crate) received_at: Instant,
-    /// `None` for releases up to 0.1.1, which don't support drains.
     pub(crate) drain: Option<DrainReport>,
-    /// How well the peer would lead. `None` if its release is too old to report this.
+    /// How well the peer would lead.
     pub(crate) fitness: Option<Fitness>,
     pub(crate) is_disk_failing: bool,
     pub(crate) settings: Box<[u32]>,
@@ -51,7 +50,7 @@ impl Peer {
 
     /// The newest protocol version of the linked process.
     pub(crate) fn version(&self) -> Option<Version> {
-        self.process.map(|process| process.version.released())
+        self.process.map(|process| process.version)
     }
 
     /// The newest protocol version of a process, which only a link to that process reveals.
@@ -59,24 +58,9 @@ impl Peer {
         self.version().filter(|_| self.is_linked(incarnation))
     }
 
+    /// Whether this node has a link to the process, and the process knows `version`.
     pub(crate) fn knows(&self, incarnation: Incarnation, version: Version) -> bool {
-        self.version_of(incarnation).unwrap_or(Version::FIRST) >= version
-    }
-
-    /// Whether this node has a link to the process, and its version supports the durable log.
-    pub(crate) fn is_durable(&self, incarnation: Incarnation) -> bool {
-        self.version_of(incarnation).is_some_and(Version::has_durable_log)
-    }
-
-    /// Whether the linked process is too old to send reports. As a follower, such a process is only
-    /// heard by its leader.
-    pub(crate) fn is_quiet(&self) -> bool {
-        self.version().is_some_and(|version| !version.has_reports())
-    }
-
-    /// Whether the linked process is known to be too old to support drains.
-    pub(crate) fn cannot_drain(&self) -> bool {
-        self.is_quiet() || self.report.as_ref().is_some_and(|report| report.drain.is_none())
+        self.version_of(incarnation) >= Some(version)
     }
 
     pub(crate) fn is_avoided(&self, now: Instant) -> bool {
@@ -120,12 +104,6 @@ impl Peers {
     /// The latest periodic report of each slot that has one.
     pub(crate) fn reports(&self) -> impl Iterator<Item = (u8, &PeriodicReport)> {
         (0..).zip(&self.0).filter_map(|(slot, peer)| Some((slot, peer.report.as_ref()?)))
-    }
-
-    /// Whether every other slot has a linked process whose version `has_feature`.
-    pub(crate) fn all_support(&self, has_feature: impl Fn(Version) -> bool) -> bool {
-        let supporting = self.iter().filter(|peer| peer.version().is_some_and(&has_feature));
-        supporting.count() + 1 >= self.0.len()
     }
 
     /// The round-trip time to the nearest majority, made up of this node and peers from `slots`. If

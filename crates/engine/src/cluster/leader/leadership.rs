@@ -1,7 +1,6 @@
 //! The state that a node keeps only while it is the leader.
 
 use super::admissions::Admissions;
-use super::lease_demand::LeaseDemand;
 use super::proposals::Proposals;
 use super::unanswered::{Kind, Unanswered};
 use crate::cluster::log::batch::{Operation, Operations};
@@ -23,12 +22,10 @@ pub(crate) struct Leadership {
     proposals: Proposals,
     unanswered: Unanswered,
     admissions: Admissions,
-    lease_demand: LeaseDemand,
     /// For each session index, the last session whose client address this leader has put in the
     /// log.
     recorded_clients: Vec<Option<SessionId>>,
     has_applied_own_entry: bool,
-    has_raised_token_floor: bool,
     proposed_version: Option<Version>,
 }
 
@@ -57,14 +54,6 @@ impl Leadership {
         &mut self.admissions
     }
 
-    pub(crate) const fn lease_demand(&self) -> &LeaseDemand {
-        &self.lease_demand
-    }
-
-    pub(crate) const fn lease_demand_mut(&mut self) -> &mut LeaseDemand {
-        &mut self.lease_demand
-    }
-
     /// Whether an entry that this leader proposed in its term is applied. The first one removes
     /// the waiters of earlier terms, so from then on every waiter belongs to this leader.
     pub(crate) const fn has_applied_own_entry(&self) -> bool {
@@ -82,11 +71,6 @@ impl Leadership {
         // Once all entries are applied, every request must have produced an event. A request
         // without one would block all later replies.
         debug_assert!(self.proposals.count() > 0 || self.unanswered.is_decided());
-    }
-
-    /// Returns `true` only on the first call, so that the token floor is raised once per term.
-    pub(crate) const fn take_token_floor_raise(&mut self) -> bool {
-        !std::mem::replace(&mut self.has_raised_token_floor, true)
     }
 
     /// The version of the protocol that this leader has proposed to use, if any.

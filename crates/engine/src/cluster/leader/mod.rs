@@ -4,7 +4,6 @@ pub(crate) mod admissions;
 mod entry_memory;
 pub(crate) mod hand_over;
 pub(crate) mod leadership;
-pub(crate) mod lease_demand;
 pub(crate) mod policy;
 pub(crate) mod proposals;
 pub(crate) mod unanswered;

@@ -195,7 +195,7 @@ impl Policy {
         self.excluded = [false; SLOT_COUNT_MAX];
     }
 
-    /// Ranks each slot as a successor. Older releases aren't penalised for what they don't report.
+    /// Ranks each slot as a successor. A peer isn't penalised for what it hasn't reported yet.
     pub(crate) fn ranks(&self, peers: &Peers, now: Instant) -> Ranks {
         let most = reported(peers, now).map(|fitness| fitness.connection_count).max().unwrap_or(0);
         let fastest = reported(peers, now).map(commit_time).min().unwrap_or_default();

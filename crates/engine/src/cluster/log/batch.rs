@@ -28,7 +28,7 @@ mod kind {
     pub(crate) const ACQUIRE: u8 = 1;
     pub(crate) const CLEAR_WAITERS: u8 = 2;
     pub(crate) const CLOSE_SESSION: u8 = 3;
-    /// A checksum from an older leader. It is still decoded, but no longer written.
+    /// This kind and `RECLAIM` belong to protocol version 1. Stored logs contain them.
     pub(crate) const COMPARE: u8 = 4;
     pub(crate) const CONFIGURE: u8 = 5;
     pub(crate) const EXPIRE: u8 = 6;
@@ -37,12 +37,9 @@ mod kind {
     pub(crate) const RELEASE: u8 = 9;
     pub(crate) const TIME_OUT: u8 = 10;
     pub(crate) const USE_VERSION: u8 = 11;
-    /// This kind and `WITHDRAW` are written from protocol version 4 on.
     pub(crate) const RECLAIM_REQUEST: u8 = 12;
     pub(crate) const WITHDRAW: u8 = 13;
-    /// Added in protocol version 4.
     pub(crate) const CLIENT: u8 = 14;
-    /// This kind and the following ones were added in protocol version 5.
     pub(crate) const ACQUIRE_SINCE: u8 = 15;
     pub(crate) const RENEW: u8 = 16;
     pub(crate) const EXPIRE_HOLD: u8 = 17;
@@ -86,12 +83,11 @@ impl Batch {
         &self.bytes
     }
 
-    /// Appends a command, encoded so that replicas of protocol `version` can read it.
     #[cfg_attr(not(debug_assertions), inline(always))]
-    pub(crate) fn push(&mut self, command: Command<'_>, version: Version) {
+    pub(crate) fn push(&mut self, command: Command<'_>) {
         match command {
             Command::Acquire { owner, wait_seconds, lease_seconds, keys, since } => {
-                let has_since = since > 0 && version.has_enqueue_times();
+                let has_since = since > 0;
                 let kind = if has_since { kind::ACQUIRE_SINCE } else { kind::ACQUIRE };
                 self.request(kind, owner, [wait_seconds, lease_seconds], keys);
                 if has_since {
@@ -123,11 +119,6 @@ impl Batch {
                 self.array([kind::RAISE_TOKEN_FLOOR]);
                 self.u64(floor);
             }
-            Command::Reclaim { owner, token } if !version.has_withdrawals() => {
-                self.array([kind::RECLAIM]);
-                self.u64(owner.session.get());
-                self.u64(token);
-            }
             Command::Reclaim { owner, token } => {
                 self.array([kind::RECLAIM_REQUEST]);
                 self.owner(owner);
@@ -137,7 +128,6 @@ impl Batch {
                 self.request(kind::RELEASE, owner, token.to_be_bytes(), keys);
             }
             Command::Renew { owner, token, key } => {
-                assert!(version.has_long_holds(), "not understood by all replicas");
                 self.request(kind::RENEW, owner, token.to_be_bytes(), &[key]);
             }
             Command::TimeOut { arrival } => {
@@ -145,7 +135,6 @@ impl Batch {
                 self.u64(arrival);
             }
             Command::Withdraw { owner, target } => {
-                assert!(version.has_withdrawals(), "not understood by all replicas");
                 self.array([kind::WITHDRAW]);
                 self.owner(owner);
                 self.owner(target);
@@ -237,7 +226,7 @@ pub(crate) enum Operation<'a> {
     /// Records the address of the client that now uses a session.
     Client(Client),
     Command(Command<'a>),
-    /// A checksum written by a leader of an earlier version. It has no effect.
+    /// A checksum in a log of protocol version 1. It has no effect.
     Compare,
     /// All members know this version of the protocol.
     UseVersion(Version),
@@ -389,7 +378,7 @@ mod tests {
     fn entry() -> Vec<u8> {
         let mut batch = Batch::default();
         for command in commands() {
-            batch.push(command, Version(5));
+            batch.push(command);
         }
         batch.push_version(Version(2));
         batch.push_client(client());
@@ -425,8 +414,8 @@ mod tests {
     #[test]
     fn entry_bytes_are_stable() {
         let mut batch = Batch::default();
-        batch.push(Command::RaiseTokenFloor { floor: 258 }, Version::FIRST);
-        batch.push(Command::Expire { token: 3, key: b"k" }, Version::FIRST);
+        batch.push(Command::RaiseTokenFloor { floor: 258 });
+        batch.push(Command::Expire { token: 3, key: b"k" });
         let bytes = [1, 7, 0, 0, 0, 0, 0, 0, 1, 2, 6, 0, 0, 0, 0, 0, 0, 0, 3, 1, 1, b'k'];
         assert_eq!(batch.bytes(), bytes);
 
@@ -451,7 +440,7 @@ mod tests {
         ];
         let entries = commands.map(|command| {
             let mut batch = Batch::default();
-            batch.push(command, Version(5));
+            batch.push(command);
             batch.bytes.to_vec()
         });
         assert_eq!(entries[..], vectors(include_str!("../../../../../vectors/peer/holds.json")));
@@ -459,7 +448,7 @@ mod tests {
     }
 
     #[test]
-    fn an_acquire_has_its_since_only_if_all_replicas_know_that() {
+    fn acquires_have_the_bytes_of_their_vectors() {
         let vectors = vectors(include_str!("../../../../../vectors/peer/entries.json"));
         let owner = Owner { session: SessionId::from_u64(9), request_id: 300 };
         let acquire = |keys, since| Command::Acquire {
@@ -469,31 +458,24 @@ mod tests {
             keys,
             since,
         };
-        let encoded = |command, version| {
+        let encoded = |command| {
             let mut batch = Batch::default();
-            batch.push(command, version);
+            batch.push(command);
             batch.bytes.to_vec()
         };
         let commands =
             [acquire(&[b"a"], 0), acquire(&[b"a"], (1 << 40) + 258), acquire(&[b"a", b"bb"], 1)];
-        assert_eq!(commands.map(|command| encoded(command, Version(5)))[..], vectors);
+        assert_eq!(commands.map(encoded)[..], vectors);
         for (command, bytes) in commands.into_iter().zip(&vectors) {
             assert_eq!(Operations::new(bytes).next(), Some(Operation::Command(command)));
-        }
-        for version in [Version::FIRST, Version(4)] {
-            assert_eq!(encoded(commands[1], version), vectors[0]);
         }
     }
 
     #[test]
-    fn a_replica_of_the_first_version_can_read_a_reclaim() {
-        let owner = Owner { session: SessionId::new(1, 0), request_id: 5 };
-        let mut batch = Batch::default();
-        batch.push(Command::Reclaim { owner, token: 2 }, Version::FIRST);
-        let bytes = batch.bytes();
-        assert_eq!(bytes, [1, 8, 0, 0, 0, 0, 0, 0, 0, 1, 0, 0, 0, 0, 0, 0, 0, 2]);
-        let owner = Owner { request_id: 0, ..owner };
+    fn a_reclaim_of_the_first_version_is_read_without_a_request_id() {
+        let bytes = [1, 8, 0, 0, 0, 0, 0, 0, 0, 1, 0, 0, 0, 0, 0, 0, 0, 2];
+        let owner = Owner { session: SessionId::new(1, 0), request_id: 0 };
         let command = Command::Reclaim { owner, token: 2 };
-        assert_eq!(Operations::new(bytes).next(), Some(Operation::Command(command)));
+        assert_eq!(Operations::new(&bytes).next(), Some(Operation::Command(command)));
     }
 }

@@ -30,7 +30,7 @@ use crate::limits::{
 };
 use crate::marks::mark;
 use crate::peer::ids::{GroupId, Incarnation};
-use crate::peer::message::{EpochRecord, EpochStart, FreshStatus, PeerMessage, PeerStatus};
+use crate::peer::message::{EpochStart, FreshStatus, PeerMessage, PeerStatus};
 use ticketing_lock_core::Instant;
 use ticketing_lock_core::limits::LEASE_SECONDS_MAX;
 use ticketing_raft_log::NodeId;
@@ -385,8 +385,7 @@ impl Bootstrap {
             && self.is_linked(slot)
             && matches!(self.phase, Phase::Fresh)
             && self.names_this_process(incarnations)
-            // The round must wait out any foreign leases in our directory. Coordinators up to
-            // release 0.1.1 don't know about them.
+            // The round must wait out any foreign leases in our directory.
             && (!is_first || epoch_start.foreign_lease_seconds >= self.foreign_lease_seconds(now))
             && if is_first { self.may_bootstrap(now) } else { now >= self.history.next_epoch_from };
         // A missed bootstrap only matters for the first epoch. A later epoch waits for all old
@@ -533,21 +532,20 @@ impl Bootstrap {
             && !self.may_have_missed_bootstrap
     }
 
-    /// This process's unexpired permit, in the form sent to peers. The lease fields stay empty,
-    /// because a permit records no leases.
-    fn permit_record(&self, now: Instant) -> Option<EpochRecord> {
+    /// The token floor of this process's permit, unless the permit has expired.
+    fn permit_token_floor(&self, now: Instant) -> Option<u64> {
         let unix_milliseconds = self.settings.unix_milliseconds(now);
         let permit =
             self.history.permit.filter(|permit| unix_milliseconds < permit.until_milliseconds)?;
-        Some(EpochRecord { token_floor: permit.token_floor, ..EpochRecord::default() })
+        Some(permit.token_floor)
     }
 
     fn own_status(&self, now: Instant) -> FreshStatus {
         FreshStatus {
             may_bootstrap: self.may_bootstrap(now),
             may_begin_again: now >= self.history.next_epoch_from,
-            record: self.permit_record(now),
-            foreign_lease_seconds: Some(self.foreign_lease_seconds(now)),
+            permit_token_floor: self.permit_token_floor(now),
+            foreign_lease_seconds: self.foreign_lease_seconds(now),
         }
     }
 
@@ -556,7 +554,7 @@ impl Bootstrap {
     }
 
     /// The status of another slot, if its process is linked and not a member.
-    pub(crate) fn fresh_status(&self, slot: u8, now: Instant) -> Option<FreshStatus> {
+    fn fresh_status(&self, slot: u8, now: Instant) -> Option<FreshStatus> {
         let status = self.status(slot, now)?;
         if !self.is_linked(slot) {
             return None;
@@ -575,19 +573,18 @@ impl Bootstrap {
         let clock_floor = self.settings.clock_floor(now);
 
         if all.iter().all(|status| status.may_bootstrap) {
-            let mut needs = all.iter().map(|status| status.foreign_lease_seconds);
-            let foreign_lease_seconds = needs.clone().flatten().max().unwrap_or(0);
-            // An older release would ignore foreign leases if it became the leader. If one takes
-            // part, delay the bootstrap itself until those leases have expired.
-            let may_begin = foreign_lease_seconds == 0 || needs.all(|need| need.is_some());
-            let first = EpochStart { token_floor: clock_floor, ..EpochStart::default() };
-            return may_begin.then_some(EpochStart { foreign_lease_seconds, ..first });
+            let needs = all.iter().map(|status| status.foreign_lease_seconds);
+            return Some(EpochStart {
+                token_floor: clock_floor,
+                old_lease_seconds: 0,
+                foreign_lease_seconds: needs.max()?,
+            });
         }
 
-        let records: Vec<_> = all.iter().filter_map(|status| status.record).collect();
+        let floors: Vec<_> = all.iter().filter_map(|status| status.permit_token_floor).collect();
         let is_ready = all.iter().all(|status| status.may_begin_again);
-        let floor = records.iter().map(|record| record.token_floor).max()?;
-        if !is_ready || records.len() <= all.len() / 2 {
+        let floor = floors.iter().max()?;
+        if !is_ready || floors.len() <= all.len() / 2 {
             return None;
         }
 
@@ -598,19 +595,6 @@ impl Bootstrap {
             old_lease_seconds: LEASE_SECONDS_MAX,
             ..EpochStart::default()
         })
-    }
-
-    /// Whether a process that is not a member has said that it is ready for a further epoch.
-    pub(crate) fn may_begin_again(&self, slot: u8, now: Instant) -> bool {
-        self.fresh_status(slot, now).is_some_and(|status| status.may_begin_again)
-    }
-
-    /// Whether a majority of the nodes have permits to bootstrap a new epoch and are waiting for
-    /// this member to give up its log.
-    pub(crate) fn is_outnumbered(&self, now: Instant) -> bool {
-        let others = self.others().filter_map(|slot| self.fresh_status(slot, now));
-        let ready = others.filter(|status| status.may_begin_again && status.record.is_some());
-        ready.count() > self.peers.len() / 2
     }
 
     fn is_linked(&self, slot: u8) -> bool {

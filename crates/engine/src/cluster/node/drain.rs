@@ -4,7 +4,6 @@ use super::Node;
 use super::roles::{AsMember, Role};
 use crate::cluster::drain::DrainWait;
 use crate::cluster::drain::request::{DrainOutcome, DrainRequest, Lead, next_order, order_for};
-use crate::cluster::health::peers::Peer;
 use crate::peer::message::{DrainOrder, DrainReport, MemberReport};
 use std::time::Duration;
 use ticketing_lock_core::Instant;
@@ -31,18 +30,10 @@ impl Node {
         request.map_or(Some(DrainOutcome::Confirmed), |request| request.outcome(is_on, now))
     }
 
-    /// The slots whose nodes run a release that is too old to support drains.
-    pub(super) fn slots_without_drain(&self) -> Vec<u8> {
-        self.process.peers.slots_where(Peer::cannot_drain)
-    }
-
     /// What a drain still waits for. `None` if no lock is held, and none can be granted.
     pub(super) fn drain_wait(&self, now: Instant) -> Option<DrainWait> {
         let table = self.standing.table();
-        let old = self.slots_without_drain();
-        if !old.is_empty() {
-            Some(DrainWait::OldRelease(old))
-        } else if let Some(leases) = self.standing.member().and_then(|own| own.old_leases(now)) {
+        if let Some(leases) = self.standing.member().and_then(|own| own.old_leases(now)) {
             Some(DrainWait::OldLeases(leases))
         } else if table.grant_count() > 0 {
             Some(DrainWait::Locks(table.grant_count()))
@@ -60,12 +51,8 @@ impl AsMember<'_> {
             return;
         };
         let lead = Lead { slot, term: self.member.log.term() };
-        let clock = self.process.settings.bootstrap.unix_milliseconds(now);
-        if let Some(order) =
-            request.advance(&self.process.drain, &self.process.peers, lead, clock, now)
-        {
-            self.follow_drain_order(order);
-        }
+        request.advance(&self.process.drain, &self.process.peers, lead, now);
+
         let report = self.drain_report(now);
         if report != before {
             self.process.reports.send_soon();

@@ -8,6 +8,7 @@ use crate::cluster::leader::policy::Gauges;
 use crate::limits::{READY_LAG_ENTRIES_MAX, SUCCESSOR_WAIT_TIME_MAX};
 use crate::marks::mark;
 use crate::peer::message::PeerMessage;
+use crate::peer::version::Version;
 use crate::requests::EndReason;
 use crate::requests::sessions::Sessions;
 use ticketing_lock_core::{Command, Instant};
@@ -32,7 +33,7 @@ impl AsMember<'_> {
         }
 
         self.process.has_work = false;
-        self.report_checksums(now);
+        self.report_checksums();
 
         if self.process.has_stalled && self.may_resume_sessions() {
             self.process.has_stalled = false;
@@ -98,7 +99,7 @@ impl AsMember<'_> {
                         leader.change_decided(proposal, refused.is_none().then_some(change));
                     }
                 }
-                LogEvent::Removed => self.end_as_removed(now),
+                LogEvent::Removed => self.end_as_removed(),
                 // Close every connection, because the entries that the snapshot skipped may have
                 // withdrawn an unread acquire on any of them.
                 LogEvent::SnapshotInstalled { index } => {
@@ -144,7 +145,7 @@ impl AsMember<'_> {
             self.process.has_stalled = true;
         }
         if role == LogRole::Leader {
-            self.become_leader();
+            self.become_leader(now);
         }
 
         if has_changed {
@@ -160,10 +161,10 @@ impl AsMember<'_> {
         }
     }
 
-    fn become_leader(&mut self) {
+    fn become_leader(&mut self, now: Instant) {
         let mut leadership = Leadership::default();
         AsLeader { process: self.process, member: self.member, leadership: &mut leadership }
-            .begin_term();
+            .begin_term(now);
         *self.role = Role::Leader(leadership);
     }
 
@@ -199,17 +200,25 @@ impl AsMember<'_> {
 }
 
 impl AsLeader<'_> {
-    fn begin_term(&mut self) {
+    fn begin_term(&mut self, now: Instant) {
         self.member.replica.begin_term();
         self.process.hand_over.record_leadership();
 
         // These commands must precede all client requests of the new term.
+        if self.member.replica.version() < Version::OLDEST {
+            self.enqueue_with(|batch| batch.push_version(Version::OLDEST));
+        }
         self.enqueue(Command::ClearWaiters);
         self.enqueue(Command::Configure { limits: self.process.settings.table });
         let is_new_epoch = self.member.replica.table().token_last() == 0;
         if is_new_epoch {
             self.member.epoch.first_commands().for_each(|command| self.enqueue(command));
         }
+
+        // This keeps a cluster that is restored from a backup from repeating fencing tokens.
+        let floor = self.process.settings.bootstrap.clock_floor(now);
+        self.enqueue(Command::RaiseTokenFloor { floor });
+
         let orphans: Vec<_> = self.member.replica.orphans().iter().collect();
         orphans.into_iter().for_each(|orphan| self.end_orphan(orphan));
     }

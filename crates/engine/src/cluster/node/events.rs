@@ -54,9 +54,6 @@ pub enum Origin {
 pub enum Exit {
     /// This node's state differs from the majority's at the given log index.
     Diverged(u64),
-    /// A majority of the nodes have restarted without their logs, and this member must discard its
-    /// own so that they can all bootstrap a new epoch. Only happens before protocol version 5.
-    Over,
     /// The cluster has given this node's slot to another process while this one was running. If
     /// this one is a learner, the other may be the slot's voter, which has come back.
     Replaced,

@@ -2,7 +2,6 @@
 //! timeouts and closed connections. `apply.rs` sends the replies.
 
 use super::Node;
-use super::old_protocols::session_bits;
 use super::process::{Process, Service};
 use super::roles::{AsLeader, AsMember, Role, Standing};
 use crate::cluster::leader::hand_over::Stage;
@@ -11,7 +10,6 @@ use crate::cluster::leader::unanswered::Kind;
 use crate::cluster::log::batch::Batch;
 use crate::cluster::log::orphans::had_client;
 use crate::cluster::log::replica::Replica;
-use crate::cluster::membership::member::Member;
 use crate::limits::{DRAIN_REQUEST_TIME_MAX, DUE_COUNT_PER_TURN_MAX, PENDING_SIZE_BYTES_MAX};
 use crate::marks::mark;
 use crate::peer::message::Orphan;
@@ -85,8 +83,7 @@ impl Locks for Node {
     ) {
         // Repeated redirects suggest that a client can't reach the leader. But while the leader
         // drains or waits for old leases to end, it answers `NotActive`, so even clients that reach
-        // it try the followers next. Don't count those redirects. (A draining leader keeps its
-        // clients by announcing itself after each refusal, but releases up to 0.1.5 don't.)
+        // it try the followers next. Don't count those redirects.
         let has_old_leases = self.standing.replica().is_some_and(Replica::has_old_leases);
         let is_granting = !self.process.drain.is_on() && !has_old_leases;
         if is_granting && let Reply::Moved { leader: Some(leader), .. } = reply {
@@ -107,11 +104,6 @@ impl Locks for Node {
     #[cfg_attr(not(debug_assertions), inline(always))]
     fn stalls(&mut self) -> bool {
         self.as_leader().is_some_and(|mut leader| leader.stalls())
-    }
-
-    #[inline]
-    fn supports_withdrawals(&self) -> bool {
-        self.standing.version().has_withdrawals()
     }
 
     #[cfg_attr(not(debug_assertions), inline(always))]
@@ -149,22 +141,14 @@ impl Locks for Node {
         leader.member.replica.expect_keys(acquire.key_count());
         leader.leadership.unanswered_mut().add(owner, Kind::Acquire);
         sessions.begin_waiting(owner.session);
-        if leader.member.replica.version().records_clients() {
-            leader.leadership.record_client(sessions, owner.session);
-        }
+        leader.leadership.record_client(sessions, owner.session);
 
         leader.enqueue_request(KeyList::new().acquire(owner, acquire, since));
     }
 
     fn admit_renewal(&mut self, _: Option<Lease>) -> Admission {
         let Some(mut leader) = self.as_leader() else { return only_a_leader_admits() };
-        if leader.stalls() {
-            Admission::Later
-        } else if leader.member.replica.version().has_long_holds() {
-            Admission::Now
-        } else {
-            Admission::Never(leader.process.early_renewal_refusal())
-        }
+        if leader.stalls() { Admission::Later } else { Admission::Now }
     }
 
     /// Queues a request, which is answered only once its entry is applied. An immediate reply could
@@ -199,10 +183,6 @@ impl Locks for Node {
         if let Some(mut member) = self.as_member() {
             member.abandon(Orphan { owner, token: token.map_or(0, Token::get) });
         }
-    }
-
-    fn unique_bits(&self, random: u64) -> u64 {
-        session_bits(self.standing.version(), random)
     }
 
     fn session_opened(&mut self, sessions: &mut Sessions, session: SessionId) {
@@ -268,16 +248,6 @@ impl Process {
             && self.may_propose_more(leadership)
             && !self.is_stopping()
     }
-
-    /// Whether a new leader is ready for requests.
-    ///
-    /// The leader must first apply all entries of earlier terms, because one of them may withdraw
-    /// an acquire that is still unread in a socket. Under protocol version 4, a majority must also
-    /// have recorded the maximum lease length.
-    #[inline]
-    pub(super) fn is_up_to_date(&self, own: &Member, leadership: &Leadership) -> bool {
-        leadership.has_applied_own_entry() && !self.awaits_lease_confirmations(own, leadership)
-    }
 }
 
 impl AsMember<'_> {
@@ -338,10 +308,9 @@ impl AsLeader<'_> {
     /// command.
     #[cfg_attr(not(debug_assertions), inline(always))]
     fn enqueue_request(&mut self, command: Command<'_>) {
-        let version = self.member.replica.version();
         self.enqueue_with(
             #[cfg_attr(not(debug_assertions), inline(always))]
-            |batch| batch.push(command, version),
+            |batch| batch.push(command),
         );
     }
 
@@ -351,15 +320,15 @@ impl AsLeader<'_> {
         self.process.has_work = true;
     }
 
-    #[inline]
-    pub(super) fn is_up_to_date(&self) -> bool {
-        self.process.is_up_to_date(self.member, self.leadership)
-    }
-
     /// Returns whether requests have to wait. If so, arranges for their sessions to be woken.
+    ///
+    /// A new leader must first apply its own first entry. An entry before that one may withdraw an
+    /// acquire that is still unread in a socket.
     #[cfg_attr(not(debug_assertions), inline(always))]
     fn stalls(&mut self) -> bool {
-        if !self.process.may_propose_more(self.leadership) || !self.is_up_to_date() {
+        if !self.process.may_propose_more(self.leadership)
+            || !self.leadership.has_applied_own_entry()
+        {
             self.process.has_stalled = true;
             return true;
         }
@@ -369,7 +338,7 @@ impl AsLeader<'_> {
     /// Whether this leader can take enough new requests to be worth waking the stalled sessions.
     pub(super) fn is_ready_for_more(&self) -> bool {
         self.leadership.proposals().pending_size_bytes() < PENDING_SIZE_BYTES_MAX / 2
-            && self.is_up_to_date()
+            && self.leadership.has_applied_own_entry()
     }
 
     /// Queues a bounded number of the expiries and timeouts that are due. They take effect once a
@@ -396,20 +365,7 @@ impl AsLeader<'_> {
 
     /// Proposes the oldest batch if it can, and returns whether it did.
     pub(super) fn propose(&mut self, now: Instant) -> bool {
-        self.raise_token_floor(now);
         self.leadership.proposals_mut().propose(self.member, now)
-    }
-
-    /// Raises the fencing token floor to the wall clock once per term, so that a cluster restored
-    /// from a backup doesn't repeat tokens. This needs protocol version 5, because nodes of version
-    /// 4 could start a new epoch below the raised floor.
-    fn raise_token_floor(&mut self, now: Instant) {
-        if self.member.replica.version().has_durable_log()
-            && self.leadership.take_token_floor_raise()
-        {
-            let floor = self.process.settings.bootstrap.clock_floor(now);
-            self.enqueue(Command::RaiseTokenFloor { floor });
-        }
     }
 
     /// Revokes the lock of a request whose client will never use it. The node remembers the request
@@ -420,11 +376,11 @@ impl AsLeader<'_> {
     }
 
     /// Proposes to revoke an orphan's grant by its token, or to withdraw the request if the token
-    /// is unknown (0). A withdrawal is only possible once all members support it.
+    /// is unknown (0).
     pub(super) fn end_orphan(&mut self, Orphan { owner, token }: Orphan) {
         if token > 0 {
             self.enqueue(Command::Reclaim { owner, token });
-        } else if self.member.replica.version().has_withdrawals() {
+        } else {
             self.enqueue(Command::Withdraw { owner, target: owner });
         }
     }
@@ -433,8 +389,7 @@ impl AsLeader<'_> {
     /// safe, because the node keeps reporting them until they have ended.
     pub(super) fn end_reported_orphans(&mut self, orphans: &[Orphan]) {
         if self.process.may_propose_more(self.leadership) {
-            // Older nodes also report the internal lock that implements the wait for old leases,
-            // which must not be revoked.
+            // No report may revoke the internal lock that implements the wait for old leases.
             orphans.iter().copied().filter(had_client).for_each(|orphan| self.end_orphan(orphan));
         }
     }

@@ -20,23 +20,12 @@ pub(super) async fn set_draining(
     shared: &Shared,
     is_on: bool,
 ) -> Result<(), String> {
-    let refusal = shared.cluster(|engine, _| {
-        let old = engine.slots_without_drain();
-        if engine.member().is_none() {
-            Some(
-                "this node has not joined the cluster yet, so nothing has changed; try another node"
-                    .into(),
-            )
-        } else if is_on && !old.is_empty() {
-            Some(format!(
-                "the drain has not started, because it needs {}",
-                DrainWait::OldRelease(old)
-            ))
-        } else {
-            None
-        }
-    });
-    refusal.flatten().map_or(Ok(()), Err)?;
+    if shared.cluster(|engine, _| engine.member().is_none()) == Some(true) {
+        return Err(
+            "this node has not joined the cluster yet, so nothing has changed; try another node"
+                .into(),
+        );
+    }
 
     shared.set_draining(is_on);
     let mut is_awaited = true;

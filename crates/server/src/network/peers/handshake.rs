@@ -26,6 +26,8 @@ pub(super) enum Refusal {
     Certificate(String),
     /// The connection failed, or the other side is not a cluster node.
     Io(io::Error),
+    /// The acceptor's newest protocol version is below [`Version::OLDEST`].
+    Outdated(Version),
     /// The other side did not prove that it knows one of this node's peer tokens.
     Proof,
     /// The acceptor refused the connection.
@@ -61,6 +63,12 @@ impl fmt::Display for Refusal {
                  TICKETING_PEER_TLS_CERT is set on all nodes or on none)",
             ),
             Self::Io(error) => error.fmt(f),
+            Self::Outdated(Version(version)) => write!(
+                f,
+                "the peer is too old for this release: it has version {version} of the cluster \
+                 protocol (upgrade all nodes to 0.1.13 first, or stop them all and start this \
+                 release on each)"
+            ),
             Self::Proof => f.write_str(
                 "the peer failed to authenticate (compare TICKETING_PEER_TOKEN on both nodes)",
             ),
@@ -100,6 +108,10 @@ pub(super) async fn dial(
     }
     if theirs.slot != to_slot {
         return Err(Refusal::Verdict(Verdict::Slot));
+    }
+    // An older node can still open its own link, but without ours it gets no vote and no reply.
+    if theirs.process.version < Version::OLDEST {
+        return Err(Refusal::Outdated(theirs.process.version));
     }
 
     let hellos = [&hello[..], &answer[..]].concat();

@@ -1,11 +1,10 @@
 //! Finds out what keeps a process from becoming a member.
 
 use super::Bootstrap;
-use crate::cluster::log::old_leases::OldLeases;
 use crate::cluster::membership::outlook::Outlook;
 use crate::cluster::membership::slot_history::NEVER;
 use crate::cluster::membership::waiting::WaitReason;
-use ticketing_lock_core::{Instant, lease_time};
+use ticketing_lock_core::Instant;
 
 impl Bootstrap {
     /// Why this process is not a member yet.
@@ -26,8 +25,6 @@ impl Bootstrap {
             WaitReason::NoStatus { slots: absent, was_member: self.history.was_member }
         } else if !unlinked.is_empty() {
             WaitReason::NoLink(unlinked)
-        } else if let Some(seconds) = self.foreign_wait_before_bootstrap(now) {
-            WaitReason::ForeignLeases(OldLeases::foreign(lease_time(seconds)))
         } else if let Some(epoch_start) = self.epoch_start(now) {
             if epoch_start.is_first() {
                 WaitReason::Bootstrapping
@@ -45,17 +42,6 @@ impl Bootstrap {
         } else {
             WaitReason::CannotBootstrap
         }
-    }
-
-    /// The length in seconds of the foreign lease that is delaying the bootstrap, if any. That only
-    /// happens if a process runs an older release, which would ignore such leases.
-    fn foreign_wait_before_bootstrap(&self, now: Instant) -> Option<u8> {
-        let others = self.others().filter_map(|slot| self.fresh_status(slot, now));
-        let all = others.chain([self.own_status(now)]);
-        let needs = all.clone().map(|status| status.foreign_lease_seconds);
-        let is_held_up = all.clone().all(|status| status.may_bootstrap)
-            && needs.clone().any(|need| need.is_none());
-        needs.flatten().max().filter(|seconds| is_held_up && *seconds > 0)
     }
 
     /// Whether the state directory belongs to another slot, so that any locks in it are unusable.
@@ -82,8 +68,10 @@ impl Bootstrap {
     /// The slots that are known to have neither a log nor a permit.
     fn slots_without_permit(&self, now: Instant) -> Vec<u8> {
         let has_none = |slot: &u8| match *slot == self.settings.slot {
-            true => self.member().is_none() && self.permit_record(now).is_none(),
-            false => self.fresh_status(*slot, now).is_some_and(|status| status.record.is_none()),
+            true => self.member().is_none() && self.permit_token_floor(now).is_none(),
+            false => self
+                .fresh_status(*slot, now)
+                .is_some_and(|status| status.permit_token_floor.is_none()),
         };
         (0..self.settings.slot_count).filter(has_none).collect()
     }

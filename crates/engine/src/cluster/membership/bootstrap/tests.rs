@@ -95,11 +95,8 @@ fn no_round_is_promised_after_a_majority_of_the_first_round_was_replaced() {
         assert_eq!(bootstrap.waiting(NOW), WaitReason::MaybeBootstrapped);
         let mut actions = Vec::new();
         bootstrap.tick(NOW, &mut actions);
-        let status = PeerStatus::Fresh(FreshStatus {
-            may_begin_again: true,
-            foreign_lease_seconds: Some(0),
-            ..FreshStatus::default()
-        });
+        let status =
+            PeerStatus::Fresh(FreshStatus { may_begin_again: true, ..FreshStatus::default() });
         assert!(actions.contains(&Action::Send(0, PeerMessage::Status(status))));
     }
 }
@@ -188,20 +185,14 @@ fn assumed_old_leases_are_the_longest_however_late_the_bootstrap_is() {
     let mut bootstrap = bootstrap(&[10, 11, OWN]);
     bootstrap.assume_old_leases();
     for now in [NOW, NOW.after(Duration::from_secs(3_600))] {
-        assert_eq!(bootstrap.own_status(now).foreign_lease_seconds, Some(LEASE_SECONDS_MAX));
+        assert_eq!(bootstrap.own_status(now).foreign_lease_seconds, LEASE_SECONDS_MAX);
     }
 }
 
-/// `None` is what a process of release 0.1.1 says.
 #[test]
-fn the_first_epoch_waits_for_the_longest_foreign_lease_or_does_not_begin() {
+fn the_first_epoch_waits_for_the_longest_foreign_lease() {
     let round = [10, 11, OWN];
-    for (needs, wait) in [
-        ([Some(0), Some(0)], Some(0)),
-        ([Some(30), Some(7)], Some(30)),
-        ([None, Some(0)], Some(0)),
-        ([None, Some(7)], None),
-    ] {
+    for (needs, wait) in [([0, 0], 0), ([30, 7], 30), ([0, 7], 7)] {
         let mut bootstrap = bootstrap(&round);
         for ((slot, incarnation), foreign_lease_seconds) in (0..).zip(round).zip(needs) {
             let fresh = FreshStatus {
@@ -214,8 +205,6 @@ fn the_first_epoch_waits_for_the_longest_foreign_lease_or_does_not_begin() {
             bootstrap.receive(slot, Incarnation(incarnation), &status, own, NOW, &mut Vec::new());
         }
         let epoch_start = bootstrap.epoch_start(NOW);
-        assert_eq!(epoch_start.map(|first| first.foreign_lease_seconds), wait, "{needs:?}");
-        let is_held_up = matches!(bootstrap.waiting(NOW), WaitReason::ForeignLeases(_));
-        assert_eq!(is_held_up, wait.is_none(), "{needs:?}");
+        assert_eq!(epoch_start.map(|first| first.foreign_lease_seconds), Some(wait), "{needs:?}");
     }
 }

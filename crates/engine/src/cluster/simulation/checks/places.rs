@@ -21,7 +21,6 @@ const CHAIN_MICROSECONDS: i64 = 1_000_000;
 pub(crate) struct Moment {
     incarnation: Incarnation,
     microseconds: i64,
-    knows_hints: bool,
     leads: bool,
     is_stalled: bool,
 }
@@ -31,16 +30,14 @@ impl Moment {
         Self {
             incarnation: process.incarnation,
             microseconds: (now.as_nanos() / 1_000) as i64,
-            knows_hints: process.view().replica.version().has_enqueue_times(),
             leads: process.view().leadership.is_some(),
             is_stalled: process.stalled.contains_key(&client),
         }
     }
 
-    /// The place of a request that is executed now. Until all nodes know hints, all are equal.
+    /// The place of a request that is executed now.
     fn place(self, hinted: Option<i64>) -> i64 {
-        let place = hinted.unwrap_or(i64::MAX).min(self.microseconds);
-        if self.knows_hints { place } else { i64::MIN }
+        hinted.unwrap_or(i64::MAX).min(self.microseconds)
     }
 }
 

@@ -57,10 +57,8 @@ impl Promises {
         }
     }
 
-    pub(crate) fn record_client(&mut self, locks: &View<'_>, session: SessionId, at: SocketAddr) {
-        if locks.replica.version().records_clients() {
-            self.clients.insert(session, at);
-        }
+    pub(crate) fn record_client(&mut self, session: SessionId, at: SocketAddr) {
+        self.clients.insert(session, at);
     }
 
     /// Checks that a replica knows the clients of its locks. Floods fill only later places.
@@ -95,24 +93,7 @@ impl Simulation {
             Exit::Diverged(_) => {
                 assert!(self.is_corrupted(slot), "slot {slot} has the right state: {exit:?}");
             }
-            Exit::Over => assert!(
-                !self.has_living_majority(slot),
-                "slot {slot} gives up, although a majority has the locks\n{}",
-                self.describe()
-            ),
             Exit::Replaced | Exit::MissingEntries | Exit::Outdated | Exit::Superseded(_) => {}
         }
-    }
-
-    /// Whether most of the voters that the slot's process knows still run.
-    fn has_living_majority(&self, slot: u8) -> bool {
-        let locks = self.slots[usize::from(slot)].as_ref().expect("lives").view();
-        let members = locks.log.expect("is a member").membership();
-        let lives = |id: &&NodeId| {
-            let process = self.slots[usize::from(id.slot())].as_ref();
-            process.is_some_and(|process| process.engine.member() == Some((locks.group, **id)))
-        };
-        let has_majority = |list: &[NodeId]| 2 * list.iter().filter(lives).count() > list.len();
-        has_majority(&members.voters) && (!members.is_joint() || has_majority(&members.outgoing))
     }
 }

@@ -7,7 +7,6 @@ use crate::cluster::membership::waiting::WaitReason;
 use crate::cluster::simulation::timeline::tell;
 use crate::cluster::simulation::world::client::Client;
 use crate::cluster::simulation::world::{Process, Simulation};
-use crate::peer::version::Version;
 use crate::requests::locks::Locks;
 
 /// Interval at which a condition is checked.
@@ -133,7 +132,10 @@ impl Simulation {
             let serves = self.running(slot).is_some_and(is_open) && !locks.replica.has_old_leases();
             require(serves || !self.is_single(), "a single server refuses requests")?;
             require(!self.is_corrupted(slot), "a node with a wrong value goes on")?;
-            require(locks.replica.version() == Version::NEWEST, "the newest version is not used")?;
+            require(
+                locks.replica.version() == self.conditions.final_version,
+                "the newest version is not used",
+            )?;
         }
         Ok(())
     }

@@ -1,6 +1,7 @@
 //! Leaders that are slow, far away or out of their clients' reach, and those that only seem so.
 
 use crate::cluster::node::Node;
+use crate::cluster::simulation::faults::severed::NOTICE_MICROSECONDS_MAX;
 use crate::cluster::simulation::world::Simulation;
 use crate::cluster::simulation::world::caller::KEY;
 use crate::requests::Engine;
@@ -85,7 +86,8 @@ fn a_leader_that_no_client_reaches_gives_way() {
         let mut simulation = Simulation::even(seed, slot_count);
         let [leader, ..] = simulation.roles();
         simulation.wall_off(leader);
-        simulation.moves_within(3 * SECOND);
+        // The clients only turn to the followers once they notice the firewall.
+        simulation.moves_within(NOTICE_MICROSECONDS_MAX + 3 * SECOND);
         let granted_count = simulation.granted_count();
         simulation.stays_for(5 * SECOND);
         assert!(simulation.granted_count() > granted_count);

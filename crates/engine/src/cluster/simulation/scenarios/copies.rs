@@ -1,7 +1,6 @@
 //! A copy of a node runs at another address, as in a test of a backup. It reaches the other nodes,
 //! but their links never lead to it.
 
-use crate::cluster::membership::lineage::Lineages;
 use crate::cluster::simulation::world::Simulation;
 use crate::cluster::simulation::world::caller::{Caller, release};
 use crate::limits::KEY_COUNT_ALWAYS;
@@ -30,8 +29,7 @@ impl Copied {
         let report = MemberReport { question: 1, ..MemberReport::empty(group, node) };
 
         let mut copied = Self { simulation, slot, report };
-        let earlier = Lineages::resumed(1).own().expect("has resumed");
-        copied.send(&PeerMessage::Resumed { group, node, earlier });
+        copied.send(&PeerMessage::Resumed { group, node, restart_count: 1 });
         copied
     }
 

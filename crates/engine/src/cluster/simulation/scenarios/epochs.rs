@@ -7,7 +7,6 @@ use crate::cluster::simulation::timeline::tell;
 use crate::cluster::simulation::world::Simulation;
 use crate::cluster::simulation::world::directories::START_MICROSECONDS;
 use crate::marks::reached::{Mark, assert_reached};
-use crate::peer::version::Version;
 use std::ops::Range;
 use ticketing_test_models::network::LinkState;
 
@@ -194,68 +193,4 @@ fn tokens_of_a_further_epoch_are_higher_although_the_clocks_were_set_back() {
     simulation.serves_within(START_MICROSECONDS);
     let leader = simulation.running(simulation.leader().expect("a leader")).expect("runs");
     assert!(leader.view().replica.table().token_last() > newest + (1 << 46));
-}
-
-impl Simulation {
-    /// A cluster that uses version 4, because its last slot knows no other.
-    pub(crate) fn during_an_upgrade(seed: u64) -> Self {
-        let mut simulation = Self::new(seed, 3);
-        simulation.conditions.old_slot = Some(2);
-        simulation.keep_directories(0..3);
-        simulation.run(START_MICROSECONDS / 4);
-        assert_eq!(simulation.running(0).expect("runs").view().replica.version(), Version(4));
-        simulation
-    }
-}
-
-#[test]
-fn during_an_upgrade_a_member_gives_way_to_a_majority_that_waits_for_it() {
-    let mut simulation = Simulation::during_an_upgrade(8);
-    simulation.permit(1..3, 0);
-    simulation.run(START_MICROSECONDS);
-    simulation.serves_within(START_MICROSECONDS);
-    assert!(simulation.running(0).expect("runs").view().replica.has_old_leases());
-    assert_eq!(simulation.exits, [(0, Exit::Over)]);
-    assert_reached(Mark::OutnumberedMemberExits);
-}
-
-#[test]
-fn only_after_an_upgrade_the_leader_reports_an_old_process() {
-    let outdated = |simulation: &Simulation| {
-        let leader = usize::from(simulation.leader().expect("a leader"));
-        let process = simulation.slots[leader].as_ref().expect("lives");
-        process.engine.status(process.local(simulation.world.now)).outdated
-    };
-    assert_eq!(outdated(&Simulation::during_an_upgrade(8)), [0_u8; 0]);
-    let mut upgraded = Simulation::new(8, 3);
-    upgraded.run(START_MICROSECONDS / 4);
-    upgraded.conditions.old_slot = Some(2);
-    upgraded.stop_at_once(2);
-    upgraded.start(2);
-    upgraded.run(START_MICROSECONDS / 4);
-    assert_eq!(outdated(&upgraded), [2]);
-}
-
-/// Nodes of version 4 would begin a further epoch from a floor that knows no later lift.
-#[test]
-fn during_an_upgrade_no_term_lifts_the_tokens() {
-    let mut simulation = Simulation::during_an_upgrade(9);
-    let before = simulation.records.newest_token();
-    simulation.conditions.has_exact_clocks = true;
-    simulation.crash_together(0..3);
-    simulation.run(START_MICROSECONDS);
-    assert!((before + 1..before + 10_000).contains(&simulation.records.newest_token()));
-}
-
-#[test]
-fn during_an_upgrade_a_leader_serves_only_when_a_majority_has_recorded_the_leases() {
-    let mut simulation = Simulation::during_an_upgrade(10);
-    simulation.conditions.drops_lease_demands = true;
-    simulation.crash_together(0..3);
-    let before = simulation.granted_count();
-    simulation.run(START_MICROSECONDS);
-    assert!(simulation.leader().is_some() && simulation.granted_count() == before);
-    simulation.conditions.drops_lease_demands = false;
-    simulation.run(START_MICROSECONDS);
-    assert!(simulation.granted_count() > before);
 }

@@ -1,11 +1,12 @@
-//! Long holds: renewals beside expiries, on deposed leaders, over faults, and during an upgrade.
+//! Long holds: renewals beside expiries, on deposed leaders, and over faults.
 
+use super::withdrawals::withdraw;
 use crate::cluster::disk::simulated::Directory;
-use crate::cluster::leader::leadership::Leadership;
 use crate::cluster::simulation::world::Simulation;
 use crate::cluster::simulation::world::client::Client;
 use crate::cluster::simulation::world::directories::START_MICROSECONDS;
 use crate::limits::ENTRIES_IN_FLIGHT_MAX;
+use crate::peer::version::Version;
 use crate::requests::tests::{acquire, acquire_set, id, renew, renewed};
 use crate::requests::{Outgoing, Turn};
 use ticketing_lock_core::{Holder, SessionId};
@@ -208,30 +209,38 @@ fn with_the_setting_off_the_leader_refuses_a_new_hold_at_once_and_followers_redi
 }
 
 #[test]
-fn renewals_are_refused_until_all_nodes_know_them() {
-    let mut fixture = Fixture::new(Simulation::during_an_upgrade(7), 60);
-    fixture.allow(true);
-    assert_eq!(fixture.ask(&renew(2, fixture.token, "k")), [not_allowed(2)]);
-    fixture.simulation.conditions.old_slot = None;
-    fixture.simulation.crash(2);
-    fixture.simulation.run(START_MICROSECONDS / 2);
-    fixture.renew();
-}
-
-#[test]
-fn a_new_cluster_refuses_no_renewal_for_good_while_its_members_agree_on_their_version() {
+fn a_new_cluster_that_loses_a_founder_confirms_withdrawals_and_grants_a_long_hold() {
     let mut simulation = Simulation::new(1, 3);
     simulation.is_closing = true;
-    let serves = |it: &mut Simulation| {
-        let leader = it.leader().and_then(|slot| it.running(slot));
-        leader.and_then(|own| own.view().leadership).is_some_and(Leadership::has_applied_own_entry)
+    let is_bootstrapped = |it: &mut Simulation| {
+        (0..2).all(|slot| it.running(slot).is_some_and(|own| own.engine.member().is_some()))
     };
-    assert!(simulation.run_until(serves));
+    assert!(simulation.run_until(is_bootstrapped));
+    simulation.set_isolated(2, true);
+    assert!(simulation.run_until(|it| it.leader().is_some()));
+
+    // These arrive before the leader has applied its first entry.
     let mut fixture = Fixture { simulation, token: Token::new(1).expect("not 0") };
-    let frame = renew(1, fixture.token, "k");
-    let not_yet = Reply::Refused { request_id: id(1), code: ErrorCode::NotActive };
-    assert_eq!(fixture.ask(&frame), [not_yet], "the client gives its hold up");
-    assert_eq!(fixture.ask(&frame), [Reply::NotHeld { request_id: id(1) }]);
+    let leader = fixture.leader();
+    let session = fixture.simulation.connect_to(leader);
+    let frames = [withdraw(SessionId::new(9, 9)), acquire(3, 0, 60, "k")].concat();
+    assert_eq!(fixture.simulation.turn_of(leader, session, &frames).0, Turn::Stall);
+    let mut replies = Vec::new();
+    for _ in 0..2 {
+        fixture.simulation.run(SETTLE_MICROSECONDS);
+        replies.extend(fixture.turn(leader, session, &[]));
+    }
+
+    let [Reply::Released { .. }, Reply::Granted { token, .. }] = replies[..] else {
+        panic!("{replies:?}")
+    };
+    fixture.token = token;
+    fixture.allow(true);
+    fixture.renew();
+
+    // A later leader of release 0.1.13 only serves long holds if the log has the version.
+    let version = fixture.simulation.running(leader).expect("runs").view().replica.version();
+    assert_eq!(version, Version::OLDEST);
 }
 
 /// Otherwise the invariants of the seeds would have nothing to check.

@@ -1,4 +1,4 @@
-//! Waiters that return with hints: at a new leader, on restarted followers, and during an upgrade.
+//! Waiters that return with hints: at a new leader, and on restarted followers.
 
 use crate::cluster::disk::simulated::Directory;
 use crate::cluster::simulation::world::Simulation;
@@ -223,28 +223,6 @@ fn a_follower_has_the_same_line_from_its_log_its_snapshot_and_that_of_the_leader
         expected.insert(0, request);
         simulation.expect_line(&expected);
     }
-}
-
-#[test]
-fn hints_have_no_effect_until_all_nodes_know_them() {
-    let mut simulation = Simulation::during_an_upgrade(7).with_held_key();
-    for (request, age) in [(11, 100), (21, 300)] {
-        simulation.send_to_leader(&simulation.again(request, age));
-    }
-    simulation.expect_line(&[11, 21]);
-    for table in simulation.tables() {
-        let mut snapshot = Vec::new();
-        table.encode_snapshot(&mut snapshot);
-        assert_eq!(snapshot[..4], [0, 0, 0, 1], "a node of version 4 cannot read this format");
-    }
-    assert_ne!(simulation.leader(), Some(2), "the waiters would leave with the old node");
-    simulation.conditions.old_slot = None;
-    simulation.crash(2);
-    simulation.run(START_MICROSECONDS / 2);
-    for (request, age) in [(31, 100), (41, 300)] {
-        simulation.send_to_leader(&simulation.again(request, age));
-    }
-    simulation.expect_line(&[11, 21, 41, 31]);
 }
 
 /// Otherwise the invariant of the seeds would have nothing to check.

@@ -163,18 +163,21 @@ fn the_directories_of_replaced_members_join_as_new_ones() {
 
 #[test]
 fn two_replaced_members_that_return_together_elect_no_leader() {
-    let mut simulation = Simulation::with_directories(2, 3);
-    let old = [0, 1].map(|slot| {
-        let old = simulation.restart_with(slot, Directory::default());
+    // The seed decides whether a Raft message or a report reveals the removed member first.
+    for seed in 0..4 {
+        let mut simulation = Simulation::with_directories(seed, 3);
+        let old = [0, 1].map(|slot| {
+            let old = simulation.restart_with(slot, Directory::default());
+            simulation.run(START_MICROSECONDS);
+            old
+        });
+        simulation.stop_at_once(2);
+        for (slot, old) in (0..).zip(old) {
+            simulation.restart_with(slot, old);
+        }
         simulation.run(START_MICROSECONDS);
-        old
-    });
-    simulation.stop_at_once(2);
-    for (slot, old) in (0..).zip(old) {
-        simulation.restart_with(slot, old);
+        assert_eq!(simulation.leader(), None);
     }
-    simulation.run(START_MICROSECONDS);
-    assert_eq!(simulation.leader(), None);
     assert_reached(Mark::RemovedSenderTold);
 }
 

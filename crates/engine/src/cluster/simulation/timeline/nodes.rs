@@ -59,7 +59,6 @@ fn describe_finding(finding: Finding) -> String {
 fn describe_exit(exit: Exit) -> String {
     match exit {
         Exit::Diverged(index) => format!("its state differs from the majority's at index {index}"),
-        Exit::Over => "a majority has lost its logs, and is waiting to start a new epoch".into(),
         Exit::Replaced => "its slot was given to another process".into(),
         Exit::MissingEntries => "its log lacks entries that it had acknowledged".into(),
         Exit::Outdated => "its state directory is outdated".into(),

@@ -211,11 +211,10 @@ impl Client {
                 // After faults, all nodes may refuse it for as long as old leases run.
                 self.withdraw(request, if since >= stable_since { since } else { now })
             }
-            // A cluster of the first version withdraws nothing, nor does a single server while its
-            // disk fails. So the acquire goes on waiting.
+            // A single server withdraws nothing while its disk fails, so the acquire keeps waiting.
             Activity::Cancelling(Cancelling {
                 since,
-                withdrawal_reply: Some(Reply::NotHeld { .. } | Reply::Refused { .. }),
+                withdrawal_reply: Some(Reply::Refused { .. }),
                 ..
             }) if since < stable_since && now < since + LATENESS_MAX => ClientAction::Wait,
             Activity::Cancelling(Cancelling { since: sent, .. })

@@ -77,7 +77,7 @@ impl Simulation {
         let session = process.engine.connect(random)?;
         let address = (random.to_be_bytes().map(u16::from), client as u16).into();
         process.engine.record_client(session, address, false);
-        self.promises.record_client(&process.view(), session, address);
+        self.promises.record_client(session, address);
         process.sessions.insert(client, session);
         self.clients[client].connected(slot, session);
         for process in self.slots.iter().flatten() {

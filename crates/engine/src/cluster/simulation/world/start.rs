@@ -74,7 +74,7 @@ impl Simulation {
         view_mut(&mut locks).versions.pretend(version);
         let mut engine = Engine::over(locks, 100, 100);
         let is_off = self.conditions.mixes_settings && self.world.random.one_in(2);
-        engine.allow_long_holds(version.has_long_holds() && !is_off);
+        engine.allow_long_holds(!is_off);
         self.add_process(engine, writer);
         self.tell_start(slot);
         if is_off {

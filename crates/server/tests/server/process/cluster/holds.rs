@@ -21,7 +21,7 @@ fn a_hold_goes_on_when_all_nodes_are_killed_and_return_without_the_setting() {
         client.receive()
     };
     let renewed = Reply::ReleasedSet { request_id: id(1) };
-    eventually("the nodes agree on their version", || ask(&cluster, held, "held") == renewed);
+    assert_eq!(ask(&cluster, held, "held"), renewed);
 
     (0..NODE_COUNT).for_each(|slot| drop(cluster.take(slot)));
     cluster.start_all();

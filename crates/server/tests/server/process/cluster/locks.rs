@@ -42,13 +42,8 @@ fn the_client_of_a_lock_is_known_after_all_nodes_were_replaced_and_restarted() {
     let is_shown = |cluster: &Cluster, slot| {
         run(&["locks", "--json"], &cluster.settings(slot)).output.contains(&client)
     };
-    // A new cluster records addresses once its members have agreed on their version.
-    let mut request = 0;
-    eventually("a follower knows the client", || {
-        request += 1;
-        holder.take(request, &request.to_string(), 200);
-        is_shown(&cluster, (leader + 1) % NODE_COUNT)
-    });
+    holder.take(1, "k", 200);
+    eventually("a follower knows the client", || is_shown(&cluster, (leader + 1) % NODE_COUNT));
     drop(holder);
     for slot in 0..NODE_COUNT {
         cluster.start_with_directory(slot);

@@ -35,10 +35,8 @@ fn commands_follow_the_leader_which_learns_a_name_from_a_renewal() {
     let (old, client) = cluster.leader();
     let mut before = client.named("job");
     let (held, renewed) = (before.take(2, "long", 250), Reply::ReleasedSet { request_id: id(3) });
-    eventually("the nodes agree on their version", || {
-        before.send(&renewal(3, held, "long"));
-        before.receive() == renewed
-    });
+    before.send(&renewal(3, held, "long"));
+    assert_eq!(before.receive(), renewed);
     let (plain, first) = (before.take(4, "plain", 250).get().to_string(), address(&before));
     assert_eq!(holder("plain"), ["job", &first]);
     let follower = run(&["locks", "--wide"], &cluster.settings((old + 1) % NODE_COUNT));

@@ -3,7 +3,7 @@
 use super::rig::{Cluster, NODE_COUNT};
 use crate::support::{PATIENCE, connect};
 use std::io::{Read, Write};
-use std::net::{SocketAddr, TcpStream};
+use std::net::{SocketAddr, TcpListener, TcpStream};
 
 /// The limit of unauthenticated connections on the peer port.
 const UNAUTHENTICATED_COUNT_MAX: usize = 64;
@@ -29,6 +29,24 @@ fn alternating_faults_are_logged_once_each() {
     cluster.wait_for_log(0, &["peer refused: different cluster identity"]);
     cluster.wait_for_log(0, &["peer refused: incompatible peer protocol"]);
     assert_eq!(count("peer refused"), 2, "{}", cluster.log(0));
+}
+
+#[test]
+fn a_peer_with_an_old_cluster_protocol_is_refused_with_the_remedy() {
+    let (cluster, _) = lone_node();
+    let slots = cluster.identity.variable("TICKETING_CLUSTER_SLOTS");
+    let (_, peer_address) = slots.split(',').nth(1).and_then(|it| it.split_once('/')).expect("two");
+    let old_node = TcpListener::bind(peer_address).expect("the slot has no process");
+
+    let (mut link, _) = old_node.accept().expect("the node dials");
+    link.set_read_timeout(Some(PATIENCE)).expect("a timeout");
+    link.read_exact(&mut vec![0; hello(1).len()]).expect("the node's hello");
+    let (version, verdict_and_slot) = (4_u16.to_be_bytes(), [0, 1]);
+    let answer = [&b"TCKNODE\0"[..], &version, &verdict_and_slot, &[7; 8], &[0; 32]].concat();
+    link.write_all(&answer).expect("the node reads");
+
+    assert_eq!(link.read(&mut [0]).expect("the link is closed"), 0, "the node sent its proof");
+    cluster.wait_for_log(0, &["version 4 of the cluster protocol", "upgrade all nodes to 0.1.13"]);
 }
 
 #[test]
