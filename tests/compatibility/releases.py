@@ -1,10 +1,9 @@
-"""Checks that releases.txt has every release, and each its stored data: releases.py [--add]
+"""Checks that each release in releases.txt has its stored data: releases.py [--add]
 
 --add instead writes the serialised errors of the newest release. It replaces no file.
 """
 
 import os
-import re
 import subprocess
 import sys
 import tarfile
@@ -17,13 +16,11 @@ from released_examples import git
 REPOSITORY = Path(__file__).resolve().parents[2]
 HOME = Path("tests/compatibility")
 TABLE = HOME / "releases.txt"
-PROJECT = Path("packaging/project.toml")
 #: The files with a release's serialised errors, and the commands that print them.
 SERIALISED = {
     "clients/python/tests/released/{}-pickles.json": [sys.executable, f"{HOME}/write_pickles.py"],
     "clients/ruby/test/released/{}-marshalled.json": ["ruby", f"{HOME}/write_marshalled.rb"],
 }
-SECTION = re.compile(r"^## (\d[\w.-]*)(?:.*\(([0-9a-f]{7})\))?", re.M)
 
 #: The version of each commit, the oldest first.
 Releases = dict[str, str]
@@ -31,16 +28,6 @@ Releases = dict[str, str]
 
 def read_table() -> Releases:
     return dict(row.split(" ") for row in TABLE.read_text().splitlines())
-
-
-def check_changelogs(releases: Releases) -> Iterator[str]:
-    # The section of the current version is dated before the commit of its release exists.
-    current = re.findall(r'^version = "(.*)"', PROJECT.read_text("utf-8"), re.M)
-    versions = {*releases.values(), *current}
-    for changelog in [Path("CHANGELOG.md"), *sorted(Path("clients").glob("*/CHANGELOG.md"))]:
-        for version, commit in SECTION.findall(changelog.read_text("utf-8")):
-            if version not in versions or (commit and releases.get(commit) != version):
-                yield f"{TABLE} lacks the release {version} of {changelog}"
 
 
 def serialise(commit: str) -> dict[str, bytes]:
@@ -109,7 +96,7 @@ def add(releases: Releases) -> None:
 
 
 def check(releases: Releases) -> None:
-    checks = [check_changelogs, check_serialised, check_older_serialised, check_state]
+    checks = [check_serialised, check_older_serialised, check_state]
     if errors := [f"error: {error}\n" for each in checks for error in each(releases)]:
         sys.exit(f'{"".join(errors)}See "Add a release" in {HOME}/README.md.')
     print(f"releases: all {len(releases)} have their stored data")

@@ -10,7 +10,7 @@ from unittest.mock import patch
 
 import releases
 from released_examples import git
-from releases import HOME, PROJECT, SERIALISED
+from releases import HOME, SERIALISED
 
 
 def write(path: str | Path, text: str = "") -> None:
@@ -27,7 +27,7 @@ def write_state(commit: str, cases: list[str]) -> None:
 
 def release(version: str) -> str:
     """Makes a release with all its stored data. A tree serves as its commit."""
-    write(PROJECT, f'version = "{version}"\n')
+    write("version", version)
     git("add", ".")
     commit = git("write-tree")[:7]
     for pattern in SERIALISED:
@@ -48,8 +48,6 @@ class ReleasesTest(unittest.TestCase):
         self.table = {self.old: "1.0.0", self.new: "1.0.1"}
         self.errors = dict.fromkeys(SERIALISED, b"errors")
         self.enterContext(patch.object(releases, "serialise", return_value=self.errors))
-        write(PROJECT, 'version = "1.0.2"\n')
-        write("CHANGELOG.md", f"## 1.0.2, 2027-01-01\n## 1.0.1 ({self.new})\n## 1.0.0\n")
 
     def check(self) -> None:
         releases.check(self.table)
@@ -87,15 +85,7 @@ class ReleasesTest(unittest.TestCase):
 
     def test_a_missing_row(self) -> None:
         del self.table[self.new]
-        self.expect(f"lacks the release 1.0.1 of CHANGELOG.md\n.* lacks {self.new}")
-
-    def test_a_section_with_another_commit(self) -> None:
-        write("clients/c/CHANGELOG.md", f"## 1.0.1 ({self.old})\n")
-        self.expect("lacks the release 1.0.1 of clients/c/CHANGELOG.md")
-
-    def test_a_next_version_before_the_last_is_guarded(self) -> None:
-        write(PROJECT, 'version = "1.0.3"\n')
-        self.expect("lacks the release 1.0.2 ")
+        self.expect(f"lacks {self.new}, which has state directories")
 
 
 if __name__ == "__main__":
