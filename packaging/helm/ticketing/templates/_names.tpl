@@ -65,9 +65,6 @@ change. So every later version of the chart must compute the same text.
   {{- if $hasTls }}&ca=/run/secrets/ticketing/ca.crt{{ end }}
 {{- end }}
 
-{{/* `helm upgrade --reuse-values` takes the defaults of the installed chart, which may lack this value. */}}
-{{- define "ticketing.operatorKey" }}{{ .Values.tokens.operatorKey | default "operator-token" }}{{ end }}
-
 {{/* Takes a list: the context, and "clients" or "peers". Empty if that side has no TLS. */}}
 {{- define "ticketing.tlsSecret" }}
   {{- $tls := get (first .).Values.tls (last .) }}
