@@ -615,6 +615,24 @@ tests:
             value: 1
       - { expr: *firing, eval_time: 90m, exp_samples: [] }
 
+  - name: a stopped application, beside a cron job with an old token
+    interval: 1m
+    input_series:
+      # A known false alarm, which the runbook names. The job runs every 5 minutes.
+      - series: ticketing_token_connections{job="ticketing-a", instance="a0", application="shop", token="a"}
+        values: 2x59 0x29
+      - series: ticketing_handshakes_total{job="ticketing-a", instance="a0", outcome="wrong_token"}
+        values: 0x44 1x4 2x4 3x4 4x4 5x4 6x4 7x4 8x4 9x4
+      - series: ticketing_connections{job="ticketing-a", instance="a0"}
+        values: 1x200
+    promql_expr_test:
+      - { expr: *firing, eval_time: 59m, exp_samples: [] }
+      - expr: *firing
+        eval_time: 66m
+        exp_samples:
+          - labels: '{alertname="TicketingApplicationLockedOut", severity="warning", job="ticketing-a", application="shop"}'
+            value: 1
+
   - name: failed handshakes and absent applications that lock nobody out
     interval: 1m
     input_series:
