@@ -18,7 +18,7 @@ pub(super) fn scenarios() -> Vec<Scenario> {
         Scenario::new(Group::Close, "never-connected", never_connected),
         Scenario::new(Group::Close, "silent-server", silent_server),
         Scenario::new(Group::Close, "calls-under-way", |context| calls_under_way(context, 'R')),
-        Scenario::new(Group::Close, "calls-under-way-older-server", |context| {
+        Scenario::new(Group::Close, "calls-under-way-then-N", |context| {
             calls_under_way(context, 'N')
         }),
         Scenario::new(Group::Close, "calls-under-way-never-answered", never_answered),

@@ -246,7 +246,7 @@ async fn grant_then_cut(context: TestContext) -> Check {
 
 /// The client sends more than fits into the socket buffers, so that some requests are still in the
 /// client when a connection ends. Each request must either be withdrawn or be sent over another
-/// connection, and only once. The server does not know withdrawals.
+/// connection, and only once. The server refuses withdrawals.
 async fn socket_full(context: TestContext) -> Check {
     const COUNT: usize = 300;
     const ROOM_SIZE_BYTES: u32 = 4_096;

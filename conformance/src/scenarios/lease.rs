@@ -21,7 +21,7 @@ const PAUSE: Duration = Duration::from_millis(600);
 pub(super) fn scenarios() -> Vec<Scenario> {
     let mut all = vec![
         Scenario::new(Group::Lease, "probes-once-a-second", |context| probes(context, Some('R'))),
-        Scenario::new(Group::Lease, "probe-of-older-server", |context| probes(context, Some('N'))),
+        Scenario::new(Group::Lease, "probe-answered-N", |context| probes(context, Some('N'))),
         Scenario::new(Group::Lease, "probe-without-answer", |context| probes(context, None)),
         Scenario::new(Group::Lease, "from-probe", slow_probe),
         Scenario::new(Group::Lease, "no-probe-without-need", no_probe),
@@ -31,7 +31,7 @@ pub(super) fn scenarios() -> Vec<Scenario> {
         all.push(Scenario::new(Group::Lease, format!("from-later-{op}"), move |context| {
             later_answer(context, op, true, true)
         }));
-        all.push(Scenario::new(Group::Lease, format!("older-server-{op}"), move |context| {
+        all.push(Scenario::new(Group::Lease, format!("before-first-R-{op}"), move |context| {
             later_answer(context, op, false, false)
         }));
     }

@@ -5,7 +5,7 @@ use crate::failure::{Check, Failure, fail, hex};
 use crate::mock::frame::{Identity, Request, answer};
 use crate::mock::server::MockServer;
 use crate::suite::scenario::{Broker, Group, Scenario, TestContext, options_of};
-use crate::suite::warm_up::show_older_server;
+use crate::suite::warm_up::refuse_withdrawals;
 use crate::vectors::Vectors;
 
 const TIMEOUT_TEXT: &str =
@@ -44,7 +44,7 @@ pub(super) fn scenarios(vectors: &Vectors) -> Vec<Scenario> {
     all.push(Scenario::new(Group::Limits, "pending-limit", pending_limit));
     all.push(Scenario::new(Group::Limits, "pending-limit-while-queued", pending_queued));
     all.push(Scenario::new(Group::Limits, "pending-limit-frees-cancelled", cancelled_apart));
-    all.push(Scenario::new(Group::Limits, "pending-limit-older-server", pending_cancelled));
+    all.push(Scenario::new(Group::Limits, "pending-limit-after-N", cancelled_after_n));
     all.push(Scenario::new(Group::Limits, "pending-limit-frees-releases", releases_apart));
     all.push(Scenario::new(Group::Limits, "pending-limit-names-its-option", pending_explained));
     for (op, error, text, before_key) in
@@ -171,14 +171,13 @@ async fn pending_queued(context: TestContext) -> Check {
     second.granted(5).await.map(drop)
 }
 
-/// Sends an acquire and cancels it. Returns the acquire and its withdrawal.
-async fn cancelled(server: &mut MockServer, broker: &Broker) -> Check<(Request, Request)> {
+/// Sends an acquire and cancels it. Returns its withdrawal.
+async fn cancelled(server: &mut MockServer, broker: &Broker) -> Check<Request> {
     let mut call = broker.acquire("61", 9_000, 30);
     let request = server.request_of('A').await?;
     broker.cancel(&call).expect("ok").await?;
     call.expect("error Cancelled").await?;
-    let withdrawal = server.withdrawal(request.conn, request.id()).await?;
-    Ok((request, withdrawal))
+    server.withdrawal(request.conn, request.id()).await
 }
 
 /// A cancelled request does not count, even if it has no answer yet.
@@ -190,18 +189,14 @@ async fn cancelled_apart(context: TestContext) -> Check {
     broker.acquire_and_release(&mut server).await
 }
 
-/// A server that does not know withdrawals keeps a cancelled request in its queue. The request
-/// counts until it has a reply.
-async fn pending_cancelled(context: TestContext) -> Check {
+/// Nor does it count if the server refuses its withdrawal, and keeps it in the queue.
+async fn cancelled_after_n(context: TestContext) -> Check {
     let (mut server, broker) = context.connected(Identity::single(), "pending=1").await?;
-    show_older_server(&mut server, &broker).await?;
-    let (request, withdrawal) = cancelled(&mut server, &broker).await?;
-    broker.acquire("62", 9_000, 30).expect("error ClientCapacity").await?;
-    server.reply(request.conn, &answer('N', withdrawal.id())).await?;
-    server.quiet().await?;
-    broker.acquire("62", 9_000, 30).expect("error ClientCapacity").await?;
-    server.reply(request.conn, &answer('T', request.id())).await?;
-    server.quiet().await?;
+    refuse_withdrawals(&mut server, &broker).await?;
+    for _ in 0..20 {
+        let withdrawal = cancelled(&mut server, &broker).await?;
+        server.reply(withdrawal.conn, &answer('N', withdrawal.id())).await?;
+    }
     broker.acquire_and_release(&mut server).await
 }
 

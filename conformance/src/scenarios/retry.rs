@@ -1,5 +1,6 @@
 //! Group `retry`: acquires that are refused, get no reply, or find no server.
 
+use super::silence::first_probe;
 use super::{Moment, pause, remaining_wait, same_acquire, timing, wait_over};
 use crate::clock;
 use crate::failure::{Check, fail, same, same_bytes};
@@ -8,7 +9,6 @@ use crate::mock::conn::Cut;
 use crate::mock::frame::{NO_SLOT, PROOF_SIZE_BYTES, Request, answer, answer_byte};
 use crate::mock::server::MockServer;
 use crate::suite::scenario::{Group, Scenario, TestContext, one_of};
-use crate::suite::warm_up::show_older_server;
 use std::time::Duration;
 
 const TOKEN: u64 = 9;
@@ -282,11 +282,18 @@ async fn no_answer_to_acquire(context: TestContext) -> Check {
     same("open connections", 2, server.open_count())
 }
 
-/// If a server without withdrawals sends nothing at all, the client closes the connection at the
-/// end of the answer grace, and withdraws the acquire over the other one.
+/// `N` has ended the probes, and then the server sends nothing at all. The client closes the
+/// connection at the end of the answer grace, so that abandoned acquires can't pile up there, and
+/// withdraws the acquire over the other one.
 async fn no_answer(context: TestContext) -> Check {
     let (mut server, broker) = context.single().await?;
-    show_older_server(&mut server, &broker).await?;
+    let mut earlier = broker.acquire("61", 20_000, 30);
+    let request = server.request_of('A').await?;
+    let probe = first_probe(&mut server).await?;
+    let replies = [answer('N', probe.id()), answer('T', request.id())].concat();
+    server.reply(request.conn, &replies).await?;
+    earlier.expect("error Timeout").await?;
+
     let mut call = broker.acquire("61", 0, 30);
     let request = server.request_of('A').await?;
     let outcome = call.expect_within(ANSWER_GRACE + STEP_LIMIT, "error Indeterminate").await?;

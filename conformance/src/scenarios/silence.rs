@@ -4,11 +4,11 @@ use super::{Moment, at_most, line, routing, timing};
 use crate::clock;
 use crate::driver::Pending;
 use crate::failure::{Check, fail, same};
-use crate::limits::{BACK_OFF_MS, PROBE_PAUSE, RELEASE_WINDOW, SILENCE, STEP_LIMIT, SUSPICION};
+use crate::limits::{BACK_OFF_MS, PROBE_PAUSE, SILENCE, STEP_LIMIT, SUSPICION};
 use crate::mock::frame::{Answer, Identity, NO_SLOT, Request, answer, answer_byte, leader};
 use crate::mock::server::{Event, MockServer};
 use crate::suite::scenario::{Broker, Group, Scenario, TestContext};
-use crate::suite::warm_up::{answer_withdrawal, show_older_server};
+use crate::suite::warm_up::{answer_withdrawal, refuse_withdrawals};
 use std::time::{Duration, Instant};
 
 const TOKEN: u64 = 0x511e;
@@ -25,7 +25,9 @@ pub(super) fn scenarios() -> Vec<Scenario> {
             after_release(context, Before::QueueHint)
         }),
         Scenario::new(group, "after-N-to-name", |context| after_release(context, Before::Name)),
-        Scenario::new(group, "after-N-then-R", |context| after_release(context, Before::Upgrade)),
+        Scenario::new(group, "after-N-to-withdrawal", |context| {
+            after_release(context, Before::Withdrawal)
+        }),
         Scenario::new(group, "after-withdrawal", after_withdrawal),
         Scenario::new(group, "all-silent-release", all_silent_release),
         Scenario::new(group, "all-silent-wait-0", |context| all_silent_acquire(context, 0)),
@@ -38,15 +40,19 @@ pub(super) fn scenarios() -> Vec<Scenario> {
         Scenario::new(group, "byte-after-a-probe-is-L", |context| {
             after_probe(context, leader(NO_SLOT))
         }),
-        Scenario::new(group, "older-server-is-not-suspected", older_server),
         Scenario::new(group, "client-was-stopped", |context| context.alone(stopped)),
         Scenario::new(group, "client-was-stopped-for-7s", |context| context.alone(stopped_long)),
         Scenario::new(group, "new-leader-acquire", |context| new_leader(context, false)),
         Scenario::new(group, "new-leader-after-probe", |context| new_leader(context, true)),
         Scenario::new(group, "new-leader-release", new_leader_release),
-        Scenario::new(group, "stale-L-then-R", |context| stale(context, |id| answer('R', id))),
+        Scenario::new(group, "stale-L-then-R", |context| {
+            stale(context, |id| answer('R', id), false)
+        }),
+        Scenario::new(group, "stale-L-after-N", |context| {
+            stale(context, |id| answer('N', id), true)
+        }),
         Scenario::new(group, "stale-L-then-M", |context| {
-            stale(context, |id| answer_byte('M', id, 1))
+            stale(context, |id| answer_byte('M', id, 1), false)
         }),
         Scenario::new(group, "probes-after-M", |context| {
             probes_go_on(context, |id| answer_byte('M', id, 2))
@@ -60,8 +66,7 @@ pub(super) fn scenarios() -> Vec<Scenario> {
         Scenario::new(group, "probes-after-E4", |context| {
             probes_go_on(context, |id| answer_byte('E', id, 4))
         }),
-        Scenario::new(group, "L-about-another-node", |context| unsuspected(context, false)),
-        Scenario::new(group, "L-with-older-server", |context| unsuspected(context, true)),
+        Scenario::new(group, "L-about-another-node", unsuspected),
     ]
 }
 
@@ -69,12 +74,12 @@ pub(super) fn scenarios() -> Vec<Scenario> {
 #[derive(Clone, Copy)]
 enum Before {
     Nothing,
-    /// `N` to a hint, which says nothing about withdrawals.
+    /// `N` to a hint.
     QueueHint,
-    /// `N` to the client's name, which says nothing about them either.
+    /// `N` to the client's name.
     Name,
-    /// `N` to a withdrawal, and `R` to the last one.
-    Upgrade,
+    /// `N` to a withdrawal.
+    Withdrawal,
 }
 
 /// Leaves the first attempt of a release unanswered, and confirms the second.
@@ -102,10 +107,7 @@ async fn after_release(context: TestContext, before: Before) -> Check {
             server.hint_answer = Some(|id| answer('N', id));
             line::hinted_call(&mut server, &broker).await?;
         }
-        Before::Upgrade => {
-            answer_withdrawal(&mut server, &broker, 'N').await?;
-            answer_withdrawal(&mut server, &broker, 'R').await?;
-        }
+        Before::Withdrawal => refuse_withdrawals(&mut server, &broker).await?,
     }
     let (first, sent) = second_attempt(&mut server, &broker).await?;
     server.closed(first.conn).await?;
@@ -246,16 +248,6 @@ async fn after_probe(context: TestContext, bytes: Vec<u8>) -> Check {
     }
 }
 
-/// A server without withdrawals could not confirm that a lost acquire holds nothing.
-async fn older_server(context: TestContext) -> Check {
-    let (mut server, broker) = context.single().await?;
-    show_older_server(&mut server, &broker).await?;
-    let (_, sent) = second_attempt(&mut server, &broker).await?;
-    let end = sent.earliest + RELEASE_WINDOW - SUSPICION;
-    server.quiet_for(end.saturating_duration_since(clock::now())).await?;
-    server.none_closed()
-}
-
 /// After a pause, the client's timers are due before it has read the answer.
 async fn stopped(context: TestContext) -> Check {
     let (mut server, broker) = context.single().await?;
@@ -354,9 +346,12 @@ async fn new_leader_release(context: TestContext) -> Check {
 }
 
 /// The real leader answers the probe, and keeps its connection and its waiter.
-async fn stale(context: TestContext, reply: Answer) -> Check {
+async fn stale(context: TestContext, reply: Answer, is_after_n: bool) -> Check {
     loop {
         let (mut server, broker) = routing::led_by(&context, 1).await?;
+        if is_after_n {
+            answer_withdrawal(&mut server, &broker, 'N').await?;
+        }
         let (mut call, acquire) = waiting(&mut server, &broker).await?;
         let named = slot_2_names(&mut server, 2).await?;
         let probe = first_probe(&mut server).await?;
@@ -386,14 +381,11 @@ async fn probes_go_on(context: TestContext, reply: Answer) -> Check {
     timing("a silent connection is closed", CLOSED_AFTER, sent, clock::now())
 }
 
-/// A node that names another one may be wrong, and an older server is never suspected.
-async fn unsuspected(context: TestContext, is_older: bool) -> Check {
+/// A node that names another one may be wrong.
+async fn unsuspected(context: TestContext) -> Check {
     let (mut server, broker) = routing::led_by(&context, 1).await?;
-    if is_older {
-        answer_withdrawal(&mut server, &broker, 'N').await?;
-    }
     let (mut call, acquire) = waiting(&mut server, &broker).await?;
-    slot_2_names(&mut server, if is_older { 2 } else { 0 }).await?;
+    slot_2_names(&mut server, 0).await?;
     server.quiet_for(SUSPICION * 3).await?;
     server.none_closed()?;
     server.reply_success(&acquire, TOKEN).await?;

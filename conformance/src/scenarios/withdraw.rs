@@ -27,6 +27,7 @@ pub(super) fn scenarios() -> Vec<Scenario> {
         Scenario::new(Group::Withdraw, "cancelled-while-queued", cancelled_queued),
         Scenario::new(Group::Withdraw, "cancelled-then-I", cancelled_then_i),
         Scenario::new(Group::Withdraw, "cancelled-then-lost", cancelled_then_lost),
+        Scenario::new(Group::Withdraw, "granted-after-N", granted_after_n),
         Scenario::new(Group::Withdraw, "lost-then-remaining-wait", lost_then_remaining_wait),
         Scenario::new(Group::Withdraw, "lost-then-wait-0", lost_then_wait_zero),
         Scenario::new(Group::Withdraw, "lost-then-wait-is-over", lost_then_over),
@@ -131,6 +132,22 @@ async fn race(context: TestContext, is_early: bool) -> Check {
     server.reply(release.conn, &answer('N', release.id())).await?;
     server.quiet().await?;
     same("open connections", 2, server.open_count())?;
+    broker.acquire_and_release(&mut server).await
+}
+
+/// The server refuses the withdrawal, and grants the lock later. The grant is released.
+async fn granted_after_n(context: TestContext) -> Check {
+    let (mut server, broker, mut call, acquire) = sent(&context, 30_000).await?;
+    cancel(&broker, &mut call).await?;
+    let withdrawal = server.withdrawal(acquire.conn, acquire.id()).await?;
+    server.reply(withdrawal.conn, &answer('N', withdrawal.id())).await?;
+    server.quiet().await?;
+
+    server.reply_success(&acquire, TOKEN).await?;
+
+    let release = server.request_of('R').await?;
+    same_bytes("background release", &frame::release(release.id(), TOKEN, b"a"), &release.bytes)?;
+    server.reply_success(&release, TOKEN).await?;
     broker.acquire_and_release(&mut server).await
 }
 
@@ -248,7 +265,7 @@ async fn lost_then_no_answer(context: TestContext) -> Check {
     server.quiet().await
 }
 
-/// The server does not know withdrawals. The acquire is not sent again.
+/// The server refuses the withdrawal. The acquire is not sent again.
 async fn lost_then_unknown(context: TestContext, reply: Answer) -> Check {
     let (mut server, broker, mut call, acquire) = sent(&context, 5_000).await?;
     server.cut(acquire.conn, Cut::Close);

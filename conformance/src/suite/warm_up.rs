@@ -74,8 +74,8 @@ pub(crate) async fn answer_withdrawal(
     Ok(request.conn)
 }
 
-/// Shows the client on both its connections that a single server does not know withdrawals.
-pub(crate) async fn show_older_server(server: &mut MockServer, broker: &Broker) -> Check {
+/// Answers a withdrawal with `N` on both connections to a single server.
+pub(crate) async fn refuse_withdrawals(server: &mut MockServer, broker: &Broker) -> Check {
     let conn = answer_withdrawal(server, broker, 'N').await?;
     move_on(server, broker, conn).await?;
     answer_withdrawal(server, broker, 'N').await.map(drop)

@@ -21,7 +21,7 @@ pub(super) fn scenarios() -> Vec<Scenario> {
             refused(context, NO_LEADER, "NoLeader")
         }),
         Scenario::new(group, "refused-key", refused_key),
-        Scenario::new(group, "N-to-the-withdrawal", older_server),
+        Scenario::new(group, "N-to-the-withdrawal", refused_withdrawal),
         Scenario::new(group, "cancel-in-a-later-round", |context| cancelled(context, false)),
         Scenario::new(group, "cancel-meets-the-grant", |context| cancelled(context, true)),
         Scenario::new(group, "close-in-a-later-round", closed),
@@ -90,7 +90,7 @@ async fn refused_key(context: TestContext) -> Check {
     wait.server.quiet().await
 }
 
-async fn older_server(context: TestContext) -> Check {
+async fn refused_withdrawal(context: TestContext) -> Check {
     let mut wait = Wait::in_second_round(&context).await?;
     wait.server.cut(wait.request.conn, Cut::Close);
     let withdrawal = wait.withdrawal().await?;
