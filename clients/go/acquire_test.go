@@ -357,7 +357,7 @@ func TestNoAnswerWithinGrace(t *testing.T) {
 		defer cancel()
 		options := AcquireOptions{Lease: time.Second}
 		if want == ErrCancelled {
-			options.Wait = waitMax // The missing answer to a probe closes the connection long before.
+			options.Wait = time.Second // Leaves time to cancel the call.
 		}
 		done := acquire(ctx, broker, "k", options)
 		request := next(t, arrivals(peers[1]))

@@ -24,7 +24,6 @@ type Broker struct {
 	hintClock         hintClock
 	warnings          warningGate
 	calls             atomic.Int64 // How many calls of Acquire and AcquireSet are in progress.
-	retained          atomic.Int64 // How many abandoned acquires may still be queued at a server that can't withdraw.
 	backgroundRetries atomic.Int32 // How many releases and withdrawals are being retried after their deadline.
 
 	closing   chan struct{}   // Closed when Close begins.
@@ -206,7 +205,7 @@ func (b *Broker) enterCall() error {
 	switch {
 	case b.closingBegun():
 		return ErrClosed
-	case calls+b.retained.Load() > int64(b.settings.pendingLimit):
+	case calls > int64(b.settings.pendingLimit):
 		return ErrClientCapacity
 	}
 	return nil
@@ -217,19 +216,6 @@ func (b *Broker) exitCall() {
 		b.mu.Lock()
 		defer b.mu.Unlock()
 		b.checkDrained()
-	}
-}
-
-// retain counts an abandoned acquire towards the pending limit until forget is called for it.
-func (b *Broker) retain(r *request) {
-	r.isRetained = true
-	b.retained.Add(1)
-}
-
-func (b *Broker) forget(r *request) {
-	if r.isRetained {
-		r.isRetained = false
-		b.retained.Add(-1)
 	}
 }
 

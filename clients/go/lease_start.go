@@ -21,8 +21,8 @@ func proves(op wire.Op) bool {
 	return false
 }
 
-// learn uses a reply to update the lower bound for later leases, and records whether the server supports
-// withdrawals and probes. The caller holds the mutex.
+// learn uses a reply to update the lower bound for later leases, and records whether the server has confirmed
+// a withdrawal or refused a probe. The caller holds the mutex.
 func (s *session) learn(r *request, reply wire.Reply) {
 	op := reply.Op
 	if proves(op) && r.sentAt.After(s.provenAt) {
@@ -38,10 +38,8 @@ func (s *session) learn(r *request, reply wire.Reply) {
 		s.hasStoppedProbing = s.hasStoppedProbing || op != wire.Released
 	}
 
-	if r.isWithdrawal {
-		s.confirmsWithdrawals = op == wire.Released
-		s.keepsOrder = s.keepsOrder || s.confirmsWithdrawals
-		s.isTrusted = op == wire.NotHeld
+	if r.isWithdrawal && op == wire.Released {
+		s.keepsOrder = true
 	}
 }
 
@@ -60,22 +58,22 @@ func (s *session) notGrantedAt(r *request) time.Time {
 	return r.sentAt
 }
 
-// isOverdue returns whether a request should have been answered and nothing has arrived since it was
+// isOverdue returns whether an acquire should have been answered and nothing has arrived since it was
 // sent. The caller holds the mutex.
 func (s *session) isOverdue(r *request, now time.Time) bool {
 	return s.receivedAt.Before(r.sentAt) && now.After(s.due(r))
 }
 
-// watch runs about once a second while acquires are unanswered. It starts a liveness check if an acquire or the
-// last probe is overdue. It also sends a probe when the lower bound for the oldest acquire's lease is getting
-// stale, so that a long time in the queue isn't deducted from the lease.
+// watch runs about once a second while acquires are unanswered. It starts a liveness check if an acquire is
+// overdue. It also sends a probe when the lower bound for the oldest acquire's lease is getting stale, so
+// that a long time in the queue isn't deducted from the lease.
 func (s *session) watch() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 
 	now := time.Now()
 	var first *request
-	isSilent := s.probe != nil && s.isOverdue(s.probe, now)
+	isSilent := false
 	s.exchange.Each(func(r *request) {
 		if !r.Kind.IsAcquire() {
 			return

@@ -86,28 +86,24 @@ func TestProbesWhileACallWaits(t *testing.T) {
 
 // A call does not spend its whole wait on a server that stands still.
 func TestAcquireLeavesASilentConnection(t *testing.T) {
-	broker, _, peers := cluster(t, 3, withTiming(silencing()))
-	setLeader(t, broker, peers[1], 1)
+	short := suspicious()
+	short.probe = time.Millisecond
+	s, broker, peers := pair(t, withTiming(short))
 	acquire(background, broker, "k", AcquireOptions{Wait: waitMax, Lease: time.Second})
-	request := next(t, arrivals(peers[1]))
-	others := arrivals(peers[0], peers[2])
-	withdrawal := nextWithdrawal(t, others, request)
-	withdrawal.from.reply(wire.Reply{Op: wire.Released, ID: withdrawal.ID})
-	if again := next(t, others); again.Kind != wire.Acquire {
-		t.Fatalf("sent %+v", again.Request)
-	}
+	request := next(t, arrivals(peers[:]...))
+	nextWithdrawal(t, arrivals(s.accept(), s.accept()), request)
 }
 
 // Otherwise the queue could grow for the whole wait.
 func TestConnectionThatAcceptsNoBytesIsClosed(t *testing.T) {
 	s, broker, _ := stuck(t)
 	timing := &broker.settings.timing
-	timing.answerGrace, timing.probe = time.Millisecond, time.Millisecond
+	timing.silence, timing.livenessCheck, timing.probe = time.Millisecond, time.Millisecond, time.Millisecond
 	acquire(background, broker, "k", AcquireOptions{Wait: waitMax, Lease: time.Second})
 	await(t, s.done)
 }
 
-func TestNoMoreProbesToAnOlderServer(t *testing.T) {
+func TestNoMoreProbesAfterNotHeld(t *testing.T) {
 	short := fast
 	short.probe = time.Millisecond
 	broker, peer := leader(t, withTiming(short))

@@ -53,7 +53,7 @@ func TestFrozenLeaderIsLeftWhenAnotherNamesItself(t *testing.T) {
 }
 
 func TestAnswerEndsASuspicion(t *testing.T) {
-	for op, trusted := range map[wire.Op]bool{wire.Released: false, wire.Moved: false, wire.NotHeld: true} {
+	for _, op := range []wire.Op{wire.Released, wire.Moved, wire.NotHeld} {
 		broker, _, peers := cluster(t, 3)
 		setLeader(t, broker, peers[0], 0)
 		acquire(background, broker, "k", terms10)
@@ -72,8 +72,8 @@ func TestAnswerEndsASuspicion(t *testing.T) {
 		}
 		peers[0].reply(wire.Reply{Op: op, ID: probe.ID, Slot: 1})
 		eventually(t, "the liveness check ends", func() bool { return !s.isConfirmed(check) })
-		if s.closeIfSilent(time.Now()); s.closedAsSilent.Load() == trusted {
-			t.Errorf("after %c, closed with another connection: %v", op, !trusted)
+		if s.closeIfSilent(time.Now()); !s.closedAsSilent.Load() {
+			t.Errorf("after %c, not closed with another silent connection", op)
 		}
 	}
 }

@@ -21,21 +21,12 @@ func (s *session) giveUp(r *request) requestState {
 
 	r.isAbandoned = true
 	if state == stateSent {
-		s.withdraw(r)
+		s.sendWithdrawal(r.id)
 	}
 	if r.onGiveUp != nil {
 		r.onGiveUp()
 	}
 	return state
-}
-
-// withdraw withdraws an acquire over the connection that sent it, without waiting for the answer. The caller
-// holds the mutex.
-func (s *session) withdraw(r *request) {
-	if !s.confirmsWithdrawals {
-		s.connection.broker.retain(r)
-	}
-	s.sendWithdrawal(r.id)
 }
 
 // sendWithdrawal queues a withdrawal of this session's request with the given id. It does nothing and returns
@@ -48,7 +39,6 @@ func (s *session) sendWithdrawal(id uint64) *request {
 	keys := []string{wire.WithdrawalKey(s.nonce)}
 	r := &request{
 		Request:      wire.Request{Kind: wire.Release, Token: id, Keys: keys},
-		sentAt:       time.Now(), // Set provisionally, so that a probe becomes overdue even if it can't be written.
 		isWithdrawal: true,
 		isAbandoned:  true,
 	}

@@ -61,32 +61,6 @@ func TestGrantOfAWithdrawnAcquireIsReleased(t *testing.T) {
 	settle(t, broker, requests)
 }
 
-// An older server keeps a cancelled acquire in its queue.
-func TestCancelledAcquireIsPendingOnAnOlderServer(t *testing.T) {
-	_, broker, peers := pair(t, WithPendingLimit(2))
-	requests := arrivals(peers[:]...)
-	for range peers {
-		request, withdrawal := cancelOne(t, broker, requests)
-		withdrawal.from.reply(wire.Reply{Op: wire.NotHeld, ID: withdrawal.ID})
-		request.from.reply(wire.Reply{Op: wire.TimedOut, ID: request.ID})
-	}
-	settle(t, broker, requests)
-	cancelled, _ := cancelOne(t, broker, requests)
-	done := acquire(background, broker, "k", terms10)
-	request := next(t, requests)
-	_, err := broker.Acquire(background, "k", terms10)
-	expect(t, err, ErrClientCapacity)
-	request.from.reply(wire.Reply{Op: wire.Busy, ID: request.ID})
-	expect(t, await(t, done).err, ErrBusy)
-	// Once it is answered, two others can be pending.
-	cancelled.from.reply(wire.Reply{Op: wire.TimedOut, ID: cancelled.ID})
-	settle(t, broker, requests)
-	acquire(background, broker, "k", terms10)
-	acquire(background, broker, "k", terms10)
-	next(t, requests)
-	next(t, requests)
-}
-
 func TestLostAcquireIsSentAgainOnceItIsWithdrawn(t *testing.T) {
 	for name, lose := range map[string]func(arrival){
 		"connection lost": func(request arrival) { request.from.Close() },
@@ -120,7 +94,7 @@ func TestLostAcquireIsSentAgainOnceItIsWithdrawn(t *testing.T) {
 	}
 }
 
-func TestLostAcquireIsIndeterminateOnAnOlderServer(t *testing.T) {
+func TestLostAcquireIsIndeterminateIfItsWithdrawalIsRefused(t *testing.T) {
 	_, broker, peers := pair(t)
 	requests := arrivals(peers[:]...)
 	done := acquire(background, broker, "k", terms10)
