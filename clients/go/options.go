@@ -112,13 +112,6 @@ func WithPendingLimit(count int) Option {
 	}
 }
 
-// WithReleaseQueueLimit has no effect.
-//
-// Deprecated: Releases have no limit. Remove the option.
-func WithReleaseQueueLimit(count int) Option {
-	return func(*settings) error { return nil }
-}
-
 func newSettings(addresses []string, domain Domain, options []Option) (*settings, error) {
 	s := &settings{
 		addresses:    append([]string(nil), addresses...),
