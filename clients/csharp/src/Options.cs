@@ -10,7 +10,7 @@ using System.Text.RegularExpressions;
 namespace Ticketing
 {
     /// <summary>The settings of a broker.</summary>
-    public sealed class BrokerOptions : BrokerOptionsCompatibility
+    public sealed class BrokerOptions
     {
         /// <summary>
         /// Creates options without addresses. Add them through <see cref="Addresses"/>, <see cref="WithUrl"/> or
