@@ -80,16 +80,12 @@ struct connection {
 
     /* Names the latest session in withdrawals. */
     keys *withdrawal_key;
-    /* Whether the server confirmed the last withdrawal of this session. True until it has answered one. */
-    int confirms_withdrawals;
     /* Whether the server has confirmed any withdrawal of this session. */
     int keeps_order;
     /* When the latest request was sent that the server has answered in this session. */
     moment proven;
     int accepts_probes;
     request probe;
-    /* Whether the last answer to a withdrawal of this session was not N. */
-    int knows_withdrawals;
     /* When the first release, withdrawal or probe after the last received byte was sent, otherwise 0. */
     int64_t asked_at;
     /* The session ends at this time unless a byte comes before. 0 if it is not suspected. */
@@ -113,11 +109,8 @@ int connection_awaits_first_byte(const connection *connection);
 void connection_submit(connection *connection, request *request);
 /* Removes a queued request. Its `ended` is not called. */
 void connection_remove(request *request);
-/*
- * Ends the session if no byte has come from the server since this time. The connection reconnects after the back-off.
- * Returns whether the session has ended.
- */
-int connection_end_if_silent(connection *connection, int64_t since);
+/* Ends the session if no byte has come since this time. The connection reconnects after the back-off. */
+void connection_end_if_silent(connection *connection, int64_t since);
 /* Connects to the addresses of the host, of which it takes ownership. NULL if there are none, for this reason. */
 void connection_looked_up(connection *connection, struct addrinfo *addresses, const char *reason);
 /* Ends a back-off pause early, because this server may be the leader. */

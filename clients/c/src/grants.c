@@ -21,7 +21,6 @@ static void ended(request *request, request_end end, const reply *reply) {
 void grants_begin(connection *connection) {
     connection->proven.at = 0;
     connection->keeps_order = 0;
-    connection->confirms_withdrawals = 1;
     connection->accepts_probes = 1;
     connection->probe.kind = 'R';
     connection->probe.is_withdrawal = 1;
@@ -40,10 +39,8 @@ void grants_answered(connection *connection, const request *request, const reply
         /* That says nothing about withdrawals, and the node may lead again. */
         return;
     }
-    if (request->is_withdrawal) {
-        connection->confirms_withdrawals = reply->op == 'R';
-        connection->knows_withdrawals = reply->op != 'N';
-        connection->keeps_order |= connection->confirms_withdrawals;
+    if (request->is_withdrawal && reply->op == 'R') {
+        connection->keeps_order = 1;
     }
     if (request == &connection->probe && reply->op != 'R') {
         connection->accepts_probes = 0;
@@ -55,15 +52,7 @@ void grants_answered(connection *connection, const request *request, const reply
 }
 
 moment grants_decided_after(const connection *connection, moment sent) {
-    /* Older servers do not keep the order. They do not know withdrawals either. */
     return connection->keeps_order && connection->proven.at > sent.at ? connection->proven : sent;
-}
-
-/* A server that stands still, or a network that has forgotten the connection, does not answer the probe. */
-static int ends_without_answer(connection *connection, int64_t now) {
-    const request *probe = &connection->probe;
-    return probe->state != REQUEST_DONE && now >= probe->sent.at + ANSWER_GRACE &&
-           connection_end_if_silent(connection, probe->sent.at);
 }
 
 void grants_ask(connection *connection, int64_t now) {
@@ -81,9 +70,6 @@ void grants_probe(connection *connection) {
         return;
     }
     int64_t now = clock_now();
-    if (ends_without_answer(connection, now)) {
-        return;
-    }
     int64_t due = grants_decided_after(connection, (moment){.at = oldest}).at + PROBE_INTERVAL;
     if (due <= now) {
         due = now + PROBE_INTERVAL;

@@ -14,7 +14,7 @@ void silence_heard(connection *connection);
 void silence_suspect(connection *connection);
 /*
  * Called when another connection has been silent from `since` on. Closes `connection` too if it has received nothing
- * after that time, unless it isn't usable or its server doesn't support withdrawals.
+ * after that time, unless it isn't usable.
  */
 void silence_share(connection *connection, int64_t since);
 

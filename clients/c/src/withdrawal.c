@@ -38,10 +38,10 @@ static void end_silent_connection(void *owner) {
     connection_end_if_silent(withdrawal->request.connection, withdrawal->acquire_sent_at);
 }
 
-int withdraw(ticketing_broker *broker, const request *acquire, int64_t overdue_at) {
+void withdraw(ticketing_broker *broker, const request *acquire, int64_t overdue_at) {
     withdrawal *withdrawal = calloc(1, sizeof *withdrawal);
     if (withdrawal == NULL) {
-        return 0;
+        return;
     }
     broker->unfinished_count++;
     withdrawal->broker = broker;
@@ -55,7 +55,6 @@ int withdraw(ticketing_broker *broker, const request *acquire, int64_t overdue_a
     timer_init(&withdrawal->timer, end_silent_connection, withdrawal);
     timer_arm(&broker->timers, &withdrawal->timer, overdue_at);
     connection_submit(acquire->connection, &withdrawal->request);
-    return acquire->connection->confirms_withdrawals;
 }
 
 /* ---- Over other connections ------------------------------------------------------------------------------------ */

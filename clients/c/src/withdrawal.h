@@ -5,10 +5,9 @@
 
 /*
  * Withdraws a sent acquire on its own connection. If no byte has come from the server at `overdue_at` since the acquire
- * was sent, the connection ends. Returns whether the server is expected to confirm the withdrawal. The caller of both
- * functions holds the lock.
+ * was sent, the connection ends. The caller of both functions holds the lock.
  */
-int withdraw(ticketing_broker *broker, const request *acquire, int64_t overdue_at);
+void withdraw(ticketing_broker *broker, const request *acquire, int64_t overdue_at);
 /*
  * Withdraws an acquire whose connection has ended, over other connections. `ended`, which may be NULL, learns whether a
  * server confirms it. It is never called before this function returns. The result is valid until `ended` has returned,

@@ -25,7 +25,7 @@ static void time_in_the_queue_does_not_use_up_the_lease(void **state) {
     assert_in_range(left_after_probe('R'), 29001, 30000);
 }
 
-static void an_older_server_proves_nothing(void **state) {
+static void a_refused_probe_proves_nothing(void **state) {
     (void)state;
     assert_in_range(left_after_probe('N'), 0, 29000);
 }
@@ -131,7 +131,7 @@ static void a_callback_that_is_too_late_gets_no_ticket(void **state) {
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(time_in_the_queue_does_not_use_up_the_lease),
-        cmocka_unit_test(an_older_server_proves_nothing),
+        cmocka_unit_test(a_refused_probe_proves_nothing),
         cmocka_unit_test(probes_go_on_after_one_that_was_not_decided),
         cmocka_unit_test(the_end_of_the_lease_is_reported_once),
         cmocka_unit_test(a_lease_is_long_enough_if_the_lock_is_released_in_time),

@@ -118,7 +118,7 @@ static void a_lost_acquire_is_withdrawn_and_sent_again(void **state) {
     end(&pair);
 }
 
-static void a_lost_acquire_is_indeterminate_if_the_server_is_older(void **state) {
+static void a_lost_acquire_is_indeterminate_if_its_withdrawal_is_refused(void **state) {
     (void)state;
     pair pair = connect_pair();
     call call;
@@ -208,7 +208,7 @@ int main(void) {
         cmocka_unit_test(a_cancelled_acquire_ends_a_silent_connection),
         cmocka_unit_test(an_acquire_goes_on_after_silence_in_the_middle_of_an_answer),
         cmocka_unit_test(a_lost_acquire_is_withdrawn_and_sent_again),
-        cmocka_unit_test(a_lost_acquire_is_indeterminate_if_the_server_is_older),
+        cmocka_unit_test(a_lost_acquire_is_indeterminate_if_its_withdrawal_is_refused),
         cmocka_unit_test_teardown(close_waits_for_the_withdrawal_of_a_paused_wait, reset_clocks),
         cmocka_unit_test_teardown(close_waits_for_the_withdrawal_of_a_paused_long_wait, reset_clocks),
         cmocka_unit_test_teardown(close_waits_for_the_withdrawal_if_the_loss_shows_only_after_the_error, reset_clocks),
