@@ -20,8 +20,7 @@ namespace Ticketing
         private readonly long number;
         private readonly Bell bell = new Bell();
         private readonly LongWait? longWait;
-        private SemaphoreSlim? permits;
-        private bool keepsPermit;
+        private readonly SemaphoreSlim permits;
         private volatile bool wasUsable;
         private Pauses retryPauses = new Pauses(Limits.RetryPauseMin, Limits.RetryPauseMax);
 
@@ -120,11 +119,7 @@ namespace Ticketing
             {
                 bell.Dispose();
                 longWait?.Dispose();
-                // An older server cannot withdraw a request, so the permit stays taken until that request is answered or lost.
-                if (!keepsPermit)
-                {
-                    ReturnPermit();
-                }
+                permits.Release();
             }
         }
 
@@ -197,7 +192,6 @@ namespace Ticketing
             // If the session has ended, this withdrawal is never sent, but it keeps a closing broker waiting until WithdrawLost()
             // has begun on the session's thread.
             Session session = attempt.Session;
-            keepsPermit = !attempt.IsLost && !session.ConfirmsWithdrawals;
             releaser.Withdraw(attempt, session);
 
             if (Clock.Now >= attempt.GraceEnd)
@@ -218,17 +212,11 @@ namespace Ticketing
             {
                 longWait?.Lost(attempt);
             }
-            else
-            {
-                ReturnPermit();
-            }
 
             TimeSpan end = isAwaited ? attempt.GraceEnd : Clock.Now + Limits.ReleaseWindow;
             bool isConfirmed = await releaser.WithdrawLost(attempt, attempt.Session.Nonce, end, longWait?.Ended ?? default);
             attempt.EndWait(isAwaited && isConfirmed ? End.Unsent : End.Lost);
         }
-
-        private void ReturnPermit() => Interlocked.Exchange(ref permits, null)?.Release();
 
         /// <summary>
         /// Returns the error for a call that ends without a usable answer although its request may have reached the server.
@@ -478,13 +466,9 @@ namespace Ticketing
                 {
                     _ = Loop.Shared.Run(() => acquire.WithdrawLost(this));
                 }
-                else if (!EndWait(end))
+                else if (!EndWait(end) && reply.IsGrant)
                 {
-                    acquire.ReturnPermit();
-                    if (reply.IsGrant)
-                    {
-                        acquire.releaser.ReleaseInBackground(Keys, GrantOf(reply));
-                    }
+                    acquire.releaser.ReleaseInBackground(Keys, GrantOf(reply));
                 }
             }
 

@@ -4,8 +4,8 @@ namespace Ticketing
 {
     /// <summary>
     /// Works out a lower bound for the start of a granted lease. The server answers a session's requests in the order in which it
-    /// decides them. So if a request is answered before a grant, the lock was granted after that request was sent. Older servers,
-    /// which don't support withdrawals, don't keep this order.
+    /// decides them. So if a request is answered before a grant, the lock was granted after that request was sent. The client only
+    /// relies on this order once the server has confirmed a withdrawal.
     /// </summary>
     internal sealed class AnswerOrder
     {
@@ -18,18 +18,6 @@ namespace Ticketing
         private TimeSpan latest;
         private TimeSpan latestWallLead;
         private bool isKept;
-        private volatile bool confirmsWithdrawals = true;
-        private volatile bool lacksWithdrawals;
-
-        /// <summary>
-        /// Whether the last answer to a withdrawal was a confirmation. Also true if no withdrawal has been answered yet.
-        /// </summary>
-        internal bool ConfirmsWithdrawals => confirmsWithdrawals;
-
-        /// <summary>
-        /// Whether the last withdrawal was answered with NotHeld, which shows that the server doesn't support withdrawals.
-        /// </summary>
-        internal bool LacksWithdrawals => lacksWithdrawals;
 
         /// <summary>A lower bound for when the next grant on this session was decided, or zero if none is known.</summary>
         internal TimeSpan NextDecidedAfter => isKept ? latest : TimeSpan.Zero;
@@ -47,12 +35,7 @@ namespace Ticketing
                 return;
             }
 
-            if (request.IsWithdrawal && !(request.IsProbe && reply.IsUndecided))
-            {
-                confirmsWithdrawals = reply.Op == ReplyOp.Released;
-                lacksWithdrawals = reply.Op == ReplyOp.NotHeld;
-                isKept |= confirmsWithdrawals;
-            }
+            isKept |= request.IsWithdrawal && reply.Op == ReplyOp.Released;
 
             if (request.SentAt > latest && Array.IndexOf(OrderedReplies, reply.Op) >= 0)
             {

@@ -91,7 +91,7 @@ namespace Ticketing
             lock (gate)
             {
                 isSweeping = false;
-                if (session.HasEnded || session.LacksWithdrawals || !(SilenceStart() is TimeSpan start))
+                if (session.HasEnded || !(SilenceStart() is TimeSpan start))
                 {
                     return;
                 }

@@ -19,7 +19,7 @@ namespace Ticketing
 
         protected override void Ended(End end, Reply reply)
         {
-            // An older server that doesn't support client names refuses the request, which is harmless.
+            // Nothing depends on the answer, not even on a refusal.
         }
     }
 }

@@ -42,11 +42,8 @@ namespace Ticketing
 
         internal bool IsAcquire => Kind == RequestKind.Acquire || Kind == RequestKind.AcquireSet;
 
-        /// <summary>Whether this request withdraws an acquire. Older servers don't support withdrawals.</summary>
+        /// <summary>Whether this request withdraws an acquire.</summary>
         internal virtual bool IsWithdrawal => false;
-
-        /// <summary>Whether this request is a <see cref="Probe"/>, which is sent only to get an answer from the server.</summary>
-        internal virtual bool IsProbe => false;
 
         /// <summary>
         /// Whether this request only carries a queue position hint or the client's name, so that nobody waits for its answer.

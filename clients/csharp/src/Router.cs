@@ -216,7 +216,7 @@ namespace Ticketing
         /// may be dead without anyone noticing, and would otherwise be used for the withdrawals.
         /// </summary>
         internal void Silent(Connection connection, TimeSpan since) =>
-            Others(connection).FindAll(other => !other.LacksWithdrawals).ForEach(other => other.AbortIfSilent(since));
+            Others(connection).ForEach(other => other.AbortIfSilent(since));
 
         /// <summary>Completes when a session is usable or the token is cancelled.</summary>
         internal async Task UntilUsable(CancellationToken early)

@@ -35,15 +35,9 @@ namespace Ticketing
 
         internal override bool IsWithdrawal => true;
 
-        internal override bool IsProbe => true;
-
-        internal TimeSpan CreatedAt { get; } = Clock.Now;
-
         internal bool IsAnswered { get; private set; }
 
-        /// <summary>
-        /// Whether the answer showed that the server doesn't support withdrawals, which means that probes won't work either.
-        /// </summary>
+        /// <summary>Whether the server refused the probe, which ends the regular probes of its session.</summary>
         internal bool IsRefused { get; private set; }
 
         internal override int Frame(Span<byte> room, TimeSpan now) => Protocol.Release(room, Id, Id, Keys);
