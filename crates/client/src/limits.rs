@@ -89,7 +89,7 @@ pub(crate) const BACKGROUND_RETRY_PAUSE: Duration = Duration::from_secs(1);
 /// Maximum number of releases and withdrawals that a broker retries in the background.
 pub(crate) const BACKGROUND_RETRY_COUNT_MAX: usize = 16_384;
 /// A connection is suspected of being dead if it receives nothing for this long after sending a
-/// release, renewal, withdrawal or probe, unless `Silence::is_exempt` is set.
+/// release, renewal, withdrawal or probe.
 pub(crate) const SILENCE_MAX: Duration = Duration::from_secs(2);
 /// Extra time before a liveness check if other data has arrived since the unanswered request was
 /// sent. The server was alive then, and the request may have to wait for slow disk syncs.

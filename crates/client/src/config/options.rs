@@ -8,7 +8,7 @@ use ticketing_wire_codec::limits::{LEASE_SECONDS_MAX, LEASE_SECONDS_MIN, WAIT_SE
 /// Wait, lease and work budget of one acquire.
 ///
 /// Ask for a lease that is 3 s longer than the work needs, because time in the queue can use up
-/// about 2 s of it. If the server is too old for withdrawals, the lease has to cover the wait too.
+/// about 2 s of it.
 ///
 /// ```
 /// use std::time::Duration;

@@ -51,7 +51,7 @@ async fn the_lease_counts_from_the_latest_answered_request() {
     assert_eq!(remaining(true, timed_out).await, late);
     assert_eq!(remaining(true, busy).await, early);
     assert_eq!(remaining(true, refused).await, early);
-    assert_eq!(remaining(false, granted).await, early, "an older server");
+    assert_eq!(remaining(false, granted).await, early, "no withdrawal was confirmed");
 }
 
 #[tokio::test(start_paused = true)]

@@ -237,12 +237,12 @@ async fn an_acquire_is_withdrawn_if_the_connection_ends_within_the_reply() {
 async fn a_connection_without_any_reply_is_closed_after_the_answer_grace() {
     let (broker, mut network) = single();
     let mut peer = network.accept().await;
-    let older = acquiring(&broker, "k", options(5, 30));
+    let earlier = acquiring(&broker, "k", options(5, 30));
     let request = peer.request().await;
-    // The server does not know withdrawals, so its connection is never suspected.
+    // The server refuses a probe, so the client sends no more of them.
     wait(&mut peer, seconds(2)).await;
     peer.reply(Reply::TimedOut { request_id: request.id }).await;
-    assert_eq!(failed(older).await, Error::Timeout);
+    assert_eq!(failed(earlier).await, Error::Timeout);
     let mut other = network.accept().await;
     let begin = Instant::now();
     let call = acquiring(&broker, "k", options(0, 30));

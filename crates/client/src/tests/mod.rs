@@ -105,13 +105,13 @@ async fn withdrawal(peer: &mut MemoryPeer, id: u64, nonce: [u8; 16]) -> servers:
     request
 }
 
-/// Answers a withdrawal as a server that does not know withdrawals.
+/// Refuses a withdrawal with `N`.
 async fn not_withdrawn(peer: &mut MemoryPeer, id: u64, nonce: [u8; 16]) {
     let request_id = withdrawal(peer, id, nonce).await.id;
     peer.reply(Reply::NotHeld { request_id }).await;
 }
 
-/// Lets requests wait. The server answers probes as one that does not know withdrawals.
+/// Lets requests wait. The server refuses probes with `N`.
 async fn wait(peer: &mut MemoryPeer, time: Duration) {
     let end = Instant::now() + time;
     while let Ok(request) = tokio::time::timeout_at(end, peer.request()).await {

@@ -65,7 +65,7 @@ async fn a_pause_of_the_client_closes_no_connection() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_server_without_withdrawals_is_not_suspected() {
+async fn a_connection_that_has_refused_a_probe_is_closed_when_it_goes_silent() {
     let (broker, mut network) = single();
     let mut peer = network.accept().await;
     let call = acquiring(&broker, "k", options(5, 30));
@@ -73,7 +73,7 @@ async fn a_server_without_withdrawals_is_not_suspected() {
     wait(&mut peer, seconds(2)).await;
     peer.reply(request.granted(8)).await;
     drop(granted(call).await);
-    assert!(stays_open(&mut peer, seconds(20)).await);
+    assert!(!stays_open(&mut peer, seconds(3)).await);
 }
 
 #[tokio::test(start_paused = true)]

@@ -90,26 +90,6 @@ async fn cancelled_calls_take_no_room() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn cancelled_calls_count_until_they_are_answered_if_the_server_is_older() {
-    let builder = Broker::builder().address("localhost:1").pending_limit(1);
-    let (broker, mut network) = network(builder, BUFFER_SIZE_BYTES);
-    let mut peer = network.accept().await;
-    settle().await;
-    let nonce = peer.nonce;
-    for id in [1, 3] {
-        let call = acquiring(&broker, "k", options(5, 30));
-        peer.request().await;
-        call.abort();
-        not_withdrawn(&mut peer, id, nonce).await;
-    }
-    assert_eq!(error(broker.acquire("k", options(5, 30)).await), Error::ClientCapacity);
-    peer.reply(Reply::TimedOut { request_id: RequestId::new(3).expect("not 0") }).await;
-    settle().await;
-    let _call = acquiring(&broker, "k", options(5, 30));
-    assert_eq!(peer.request().await.terms, Some((5, 30)));
-}
-
-#[tokio::test(start_paused = true)]
 async fn a_lost_request_is_sent_again_only_after_its_withdrawal_is_confirmed() {
     type Answer = fn(RequestId) -> Reply;
     let answers: [Answer; 4] = [
