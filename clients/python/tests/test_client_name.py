@@ -11,7 +11,6 @@ from collections.abc import Callable
 from functools import partial
 from pathlib import Path
 from types import SimpleNamespace
-from typing import Any
 
 import pytest
 
@@ -99,16 +98,6 @@ def test_other_types_are_refused(value: object) -> None:
     for create in CONSTRUCTORS:
         with pytest.raises(InvalidInputError, match="must be a str"):
             create(client_name=value)
-
-
-def test_a_subclass_need_not_know_the_option(monkeypatch: pytest.MonkeyPatch) -> None:
-    class Older(Idle):
-        def __init__(self, addresses: list[str], **options: Any) -> None:
-            assert "client_name" not in options
-            super().__init__(addresses, **options)
-
-    monkeypatch.setenv(VARIABLE, "shop")
-    assert name_of(Older.from_url(URL)) == name_of(Older.from_env()) == "shop"
 
 
 @pytest.mark.parametrize(

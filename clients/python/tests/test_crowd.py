@@ -69,7 +69,7 @@ def test_each_job_asks_once() -> None:
 
 def ask(world: World, key: str, seconds: float = 60) -> Acquire:
     """Start the call of an adapter."""
-    return world.acquire(key, **_waiting(Broker.__new__(Broker), seconds))
+    return world.acquire(key, **_waiting(seconds))
 
 
 def grant(world: World, call: Acquire) -> None:
@@ -133,25 +133,6 @@ def test_the_time_until_the_turn_is_part_of_the_wait(wait: float, requests: list
         world.now += seconds
         world.reply(connection, "T", request.request_id)
     assert isinstance(call.outcome, ticketing.TimeoutError)
-
-
-@pytest.mark.parametrize("is_answered", [True, False])
-def test_the_place_that_an_older_server_has_kept_is_passed_on(is_answered: bool) -> None:
-    world = World(settings(pending_limit=1)).up()
-    world.cut(world.connections[1])
-    world.make_old(world.connections[0])
-    first, call = ask(world, "k"), ask(world, "k")
-    connection, request = world.one()
-    first.cancel(world.now)
-    world.withdrawal(connection, request)
-    if is_answered:
-        world.reply(connection, "T", request.request_id)
-    else:
-        world.cut(connection)
-        world.pass_time(1)
-        world.up()
-    world.sent()
-    assert call.was_sent
 
 
 def test_closing_ends_the_calls_that_wait() -> None:

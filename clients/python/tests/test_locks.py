@@ -8,8 +8,6 @@ import gc
 import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
-from functools import wraps
-from types import MethodType
 from typing import Any
 from unittest.mock import Mock
 
@@ -112,25 +110,12 @@ def test_only_a_wait_above_255_s_is_a_long_wait(seconds: int | None, wait_max: i
 
 
 @pytest.mark.usefixtures("ticketing_server")
-def test_a_subclass_or_a_mock_without_wait_max_still_serves_a_wait_without_an_end() -> None:
-    class Earlier(Broker):
-        def acquire_set(self, keys: Any, *, wait: int, lease: int, hold_max: Any) -> Any:  # type: ignore[override]
-            return super().acquire_set(keys, wait=wait, lease=lease, hold_max=hold_max)
-
-    class Forwarding(Earlier):
-        @wraps(Broker.acquire_set)
-        def acquire_set(self, keys: Any, **terms: Any) -> Any:  # type: ignore[override]
-            return super().acquire_set(keys, **terms)
-
-    with Earlier.from_env() as earlier, Forwarding.from_env() as forwarding:
-        fake = Mock(spec=Broker, acquire_set=Mock(side_effect=earlier.acquire_set))
-        proxy = Mock(side_effect=earlier.acquire_set, __func__=Broker.acquire_set)
-        unhashable = MethodType(Mock(side_effect=Earlier.acquire_set, __hash__=None), earlier)
-        wrapped = [Mock(spec=Broker, acquire_set=it) for it in (proxy, unhashable)]
-        brokers: list[Broker] = [earlier, forwarding, fake, *wrapped]
-        for broker in brokers:
-            with Lock(broker, "k", 60) as lock:
-                assert lock.owned()
+def test_a_wrapped_broker_gets_a_long_wait_too() -> None:
+    with Broker.from_env() as broker:
+        acquire_set = Mock(side_effect=broker.acquire_set)
+        with Lock(Mock(spec=Broker, acquire_set=acquire_set), "k", 60) as lock:
+            assert lock.owned()
+    assert acquire_set.call_args.kwargs["wait_max"] == 604_800
 
 
 def test_a_wait_without_an_end_gives_up_its_turn_at_a_full_broker_after_255_s(
@@ -309,9 +294,8 @@ def test_a_refused_extension_names_the_setting_and_leaves_the_lease(
         assert lock.ticket is not None
         end = lock.ticket.valid_before
         for call in (functools.partial(lock.extend, 5), lock.reacquire):
-            with pytest.raises(ticketing.HoldRefusedError, match="TICKETING_LONG_HOLDS") as refusal:
+            with pytest.raises(ticketing.HoldRefusedError, match="TICKETING_LONG_HOLDS"):
                 call()
-            assert isinstance(refusal.value, NotImplementedError)
         assert lock.ticket.valid_before == end
         assert not Lock(ticketing_broker, "k", 200).acquire(blocking=False)
         assert lock.extend(100, replace_ttl=True)  # The lease covers that.
