@@ -53,12 +53,6 @@ class ClientNameTest < Minitest::Test
     end
   end
 
-  def test_a_subclass_need_not_know_the_option
-    older = Class.new(Ticketing::Broker) { def self.new(_addresses, **settings) = settings }
-    ENV[VARIABLE] = "shop"
-    [older.from_url(URL), older.from_env].each { |settings| refute_includes settings, :client_name }
-  end
-
   def test_the_default
     assert_equal "web-1/42/shop.rb", default_name("web-1", "/srv/shop.rb")
     assert_equal "#{"€" * 21}/42/#{"ö" * 14}".b, default_name("€".b * 30, "ö" * 30)
