@@ -260,8 +260,8 @@ class World:
         connection.session.position_hint(1, 1)
         self.reply(connection, "E", connection.session.last_id, 1)
 
-    def make_old(self, connection: Connection) -> None:
-        """Let the connection whose turn it is refuse a withdrawal, like an older server."""
+    def refuse_withdrawal(self, connection: Connection) -> None:
+        """Let the connection whose turn it is refuse a withdrawal."""
         call = self.acquire("cancelled")
         _, acquire = self.one()
         call.cancel(self.now)

@@ -133,9 +133,9 @@ def test_a_queued_acquire_moves_to_another_connection() -> None:
     assert isinstance(call.outcome, Grant)
 
 
-def test_an_older_server_without_any_reply_is_left_after_the_answer_grace() -> None:
+def test_a_server_without_any_reply_is_left_after_the_answer_grace() -> None:
     world = single()
-    world.make_old(world.connections[0])
+    world.refuse_withdrawal(world.connections[0])
     world.pass_time(1)
     call = world.acquire("k", wait=0)
     connection, _ = world.one()
@@ -143,8 +143,9 @@ def test_an_older_server_without_any_reply_is_left_after_the_answer_grace() -> N
     assert call.outcome is None
     world.pass_time(0.1)
     assert isinstance(call.outcome, ticketing.IndeterminateError)
-    assert world.disconnects == [connection]
     assert not world.engine._acquires.calls()
+    world.pass_time(0.51)
+    assert world.disconnects == [connection]
 
 
 def test_a_grant_after_the_grace_is_released() -> None:
@@ -461,14 +462,11 @@ def test_a_silent_server_gets_a_limited_number_of_requests() -> None:
     world = single()
     silent, other = world.connections
     world.cut(other)
-    world.make_old(silent)
     for token in range(1, OUTSTANDING_MAX + 10_001):
         world.release(token)
     assert OUTSTANDING_MAX <= len(world.sent()) < OUTSTANDING_MAX + 10_000
     assert world.disconnects == []
-    world.pass_time(5.1)
-    assert silent not in world.disconnects
-    world.sent()
+    world.pass_time(2.51)
     assert silent in world.disconnects
 
 

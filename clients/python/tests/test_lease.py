@@ -83,7 +83,7 @@ def test_a_waiting_acquire_is_probed_once_a_second() -> None:
 
 
 @pytest.mark.parametrize("answer", ["N", ""])
-def test_an_older_or_silent_server_is_probed_once(answer: str) -> None:
+def test_a_refusing_or_silent_server_is_probed_once(answer: str) -> None:
     world = World().up()
     world.acquire("k", wait=20)
     connection, _ = world.one()
@@ -102,18 +102,14 @@ def test_a_node_that_does_not_lead_is_probed_again(op: str, value: int) -> None:
         world.reply(connection, op, world.probes[-1][2].request_id, value)
 
 
-def test_an_older_server_that_does_not_answer_a_probe_is_left_after_five_seconds() -> None:
-    table = Table(keeps_order=False)
-    world = table.world
+def test_a_connection_that_cannot_send_its_probe_is_closed() -> None:
+    world = World().up()
     world.acquire("k", wait=60)
-    world.one()
-    world.pass_time(1)
-    assert world.sent() == []
-    assert len(world.probes) == 1
-    world.pass_time(4.9)
-    assert table.connection not in world.disconnects
-    world.pass_time(0.1)
-    assert table.connection in world.disconnects
+    connection, _ = world.one()
+    world.pass_time(6.49)
+    assert world.disconnects == []
+    world.pass_time(0.02)
+    assert world.disconnects == [connection]
 
 
 def test_a_connection_with_another_answer_after_a_probe_stays_open_longer() -> None:

@@ -60,14 +60,14 @@ def test_a_client_that_was_stopped_reads_before_it_closes() -> None:
     assert world.disconnects == []
 
 
-def test_an_older_server_is_not_suspected() -> None:
+def test_a_server_that_has_refused_a_withdrawal_is_suspected_too() -> None:
     world = World().up()
     connection = world.connections[0]
-    world.make_old(connection)
+    world.refuse_withdrawal(connection)
     world.release()
     world.one()
-    world.pass_time(4.9)
-    assert world.disconnects == []
+    world.pass_time(2.51)
+    assert connection in world.disconnects
 
 
 def test_a_wait_that_ends_on_a_silent_connection_says_so() -> None:

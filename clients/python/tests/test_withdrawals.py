@@ -38,23 +38,14 @@ def test_a_grant_that_races_with_the_withdrawal_is_released() -> None:
     assert (release.op, release.token, release.keys) == ("R", 77, (b"k",))
 
 
-@pytest.mark.parametrize("ends", ["answered", "lost"])
-def test_an_older_server_keeps_a_cancelled_acquire_pending(ends: str) -> None:
+def test_a_cancelled_acquire_makes_room_even_if_its_withdrawal_is_refused() -> None:
     world = single(pending_limit=1)
     world.cut(world.connections[1])
-    for _ in range(2):
-        # The client learns from the first answer that the server does not know withdrawals.
-        call = world.acquire("k")
-        connection, acquire = world.one()
-        call.cancel(world.now)
-        _, request = world.withdrawal(connection, acquire)
-        world.reply(connection, "N", request.request_id)
-    assert isinstance(world.acquire("k").outcome, ticketing.ClientCapacityError)
-    if ends == "answered":
-        world.reply(connection, "T", acquire.request_id)
-    else:
-        world.cut(connection)
-    world.acquire("k")
+    world.refuse_withdrawal(world.connections[0])
+    call = world.acquire("k")
+    world.one()
+    call.cancel(world.now)
+    assert world.acquire("k").outcome is None
 
 
 @pytest.mark.parametrize("leadership_is_lost", [False, True])
@@ -90,7 +81,7 @@ def test_a_lost_acquire_times_out_if_it_is_withdrawn_after_its_wait() -> None:
 
 
 @pytest.mark.parametrize(("op", "value"), [("N", 0), ("E", 1)])
-def test_a_lost_acquire_is_indeterminate_with_an_older_server(op: str, value: int) -> None:
+def test_a_lost_acquire_is_indeterminate_if_its_withdrawal_fails(op: str, value: int) -> None:
     world = single()
     call = world.acquire("k")
     connection, acquire = world.one()

@@ -52,7 +52,7 @@ class LivenessCheck:
         """Close the connection if its check failed, or start a check if a reply is overdue."""
         self.watches = False
         session = self._connection.session
-        if session is None or not session.may_be_suspected:
+        if session is None:
             return
 
         asked_at = session.asked_at

@@ -79,7 +79,7 @@ class Prober:
     def answered(
         self, session: Session[Request], op: int, value: int, since: Moment, now: float
     ) -> None:
-        """Handle a probe's reply, and stop probing if the server is too old to support probes."""
+        """Handle a probe's reply, and stop probing if the server refuses it."""
         self.connection = None
         self.session = None
         # Keep probing a node that merely isn't the leader, because it may become the leader later.

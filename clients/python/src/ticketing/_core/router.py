@@ -240,8 +240,7 @@ class Router:
     def close_silent(self, since: float, now: float) -> None:
         """Close the connections that have received nothing after the time `since`."""
         for connection in self.connections:
-            session = connection.session
-            if session is not None and session.may_be_suspected and connection.is_silent(since):
+            if connection.session is not None and connection.is_silent(since):
                 connection.close_as_silent(now)
 
     # Errors.

@@ -56,7 +56,7 @@ class _Withdrawal:
 class Withdrawals:
     """The pending withdrawals of a broker."""
 
-    __slots__ = ("_background", "_closed", "_ended", "_kept", "_pending", "_router", "_timers")
+    __slots__ = ("_background", "_closed", "_ended", "_pending", "_router", "_timers")
 
     def __init__(
         self,
@@ -71,18 +71,12 @@ class Withdrawals:
         self._background = background
         self._ended = ended
         self._pending: set[_Withdrawal | RetryLoop] = set()
-        self._kept: set[SentAcquire] = set()
         self._closed = False
 
     @property
     def are_pending(self) -> bool:
         """Whether a closing broker has a withdrawal to wait for."""
         return bool(self._pending)
-
-    @property
-    def kept_count(self) -> int:
-        """How many abandoned acquires an old server still has queued. They count as pending."""
-        return len(self._kept)
 
     def withdraw(self, acquire: SentAcquire) -> None:
         """Withdraw an acquire over the connection that sent it.
@@ -97,14 +91,11 @@ class Withdrawals:
         withdrawal = _Withdrawal(acquire.request_id, self._remove)
         self._pending.add(withdrawal)
         connection.submit(withdrawal)
-        if not session.confirms_withdrawals:
-            self._kept.add(acquire)
 
     def withdraw_lost(
         self, acquire: SentAcquire, lost: Session[Request], deadline: float, now: float
     ) -> RetryLoop | None:
         """Withdraw an acquire over other connections, because its session has ended."""
-        self.forget(acquire)
         if self._closed:
             return None
 
@@ -120,10 +111,6 @@ class Withdrawals:
         self._pending.add(loop)
         loop.begin(ended, deadline, now)
         return loop
-
-    def forget(self, acquire: SentAcquire) -> None:
-        """Stop counting an acquire that has left the server's queue."""
-        self._kept.discard(acquire)
 
     def close(self) -> None:
         """Stop all withdrawals for good. Their acquires have ended, so no caller is told."""
