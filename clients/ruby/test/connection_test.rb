@@ -139,13 +139,12 @@ class ConnectionTest < Minitest::Test
   def test_a_connection_that_is_full_and_silent_is_closed
     world = World.single
     world.cut(world.connections[1])
-    world.make_old
     world.pass(10)
     Limits::OUTSTANDING_MAX.times { world.release }
     world.sent
-    world.pass(1.9)
+    world.pass(2.49)
     assert_empty world.disconnects - [world.connections[1]]
-    world.pass(0.1)
+    world.pass(0.02)
     assert_includes world.disconnects, world.connections[0]
   end
 

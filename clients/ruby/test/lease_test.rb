@@ -50,7 +50,7 @@ class LeaseTest < Minitest::Test
     assert_equal 0, gained("E", 6)
   end
 
-  def test_the_answers_of_older_servers_prove_nothing
+  def test_answers_prove_nothing_without_a_confirmed_withdrawal
     assert_equal 0, gained("R")
   end
 

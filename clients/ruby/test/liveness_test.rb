@@ -62,16 +62,22 @@ class LivenessTest < Minitest::Test
     assert_empty world.disconnects
   end
 
-  def test_an_older_server_has_five_seconds_to_answer_a_probe
+  def test_a_server_that_has_refused_a_withdrawal_is_suspected_too
     world = World.single
-    connection = world.make_old
+    connection = world.refuse_withdrawal
+    world.release
+    world.one
+    world.pass(2.51)
+    assert_includes world.disconnects, connection
+  end
+
+  def test_a_connection_that_cannot_send_its_probe_is_closed
+    world = World.single
     world.acquire("k", wait: 60)
-    world.one
-    world.pass(1)
-    world.one
-    world.pass(4.9)
+    connection, = world.one
+    world.pass(6.49)
     assert_empty world.disconnects
-    world.pass(0.2)
+    world.pass(0.02)
     assert_equal [connection], world.disconnects
   end
 

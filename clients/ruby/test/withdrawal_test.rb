@@ -136,20 +136,12 @@ class WithdrawalTest < Minitest::Test
     assert_nil world.acquire("k").outcome
   end
 
-  def test_cancelled_acquires_count_until_an_older_server_answers_them
+  def test_cancelled_acquires_do_not_count_after_a_refused_withdrawal
     world = World.single(pending_limit: 1)
     world.cut(world.connections[1])
+    world.refuse_withdrawal
     cancel(world)
-    answer_withdrawal(world, "N")
-    ends = [->(connection, id) { world.reply(connection, "T", id) },
-            ->(connection, _) { world.cut(connection) }]
-    ends.each do |finish|
-      connection, request = cancel(world)
-      withdrawal(world)
-      assert_instance_of ClientCapacityError, world.acquire("k").outcome
-      finish.call(connection, request.request_id)
-      assert_equal 0, world.pending_count
-    end
+    assert_nil world.acquire("k").outcome
   end
 
   def test_close_waits_for_the_withdrawal_of_a_lost_acquire

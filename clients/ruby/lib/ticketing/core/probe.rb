@@ -47,13 +47,14 @@ module Ticketing
       session.release(request, session.last_id + 1, [Wire.withdrawal_key(session.nonce)], now)
     end
 
-    # Stops the periodic probes if the server doesn't support them. A reply that only says that the node isn't
-    # the leader doesn't count, because the node may lead later.
+    # Stops the periodic probes if the server refuses one. A reply that only says that the node isn't the
+    # leader doesn't count, because the node may lead later.
     def answered(_request, reply, _now)
       @asked_at = nil
       return if reply.op == Wire::INDETERMINATE || Replies.retryable?(reply)
 
-      @is_refused = !@session.withdrawal_answered(reply)
+      @session.withdrawal_answered(reply)
+      @is_refused = reply.op != Wire::RELEASE
     end
 
     # A lost probe isn't retried.

@@ -85,13 +85,10 @@ module Ticketing
     # Starts withdrawing the request, and takes the AcquireCall's place as the receiver of its reply.
     def begin(request)
       request.call = self
-      # A server too old for withdrawals keeps the request queued, so it still counts towards pending_limit.
-      @context.pending.add_acquire(self) unless request.session.confirms_withdrawals
       OwnWithdrawal.new(@context.pending, request).begin
     end
 
     def answered(request, reply, now)
-      @context.pending.remove_acquire(self)
       return unless Replies.grant?(reply)
 
       # No caller relies on the lock, so it does not matter how long it is valid.
@@ -99,11 +96,7 @@ module Ticketing
     end
 
     def lost(request, sent, now)
-      @context.pending.remove_acquire(self)
       Withdrawal.new(@context, request).begin(now + @context.timing.release_window, now) if sent
     end
-
-    # Nothing to do when the broker closes, because the withdrawal has already started.
-    def close(_now); end
   end
 end
