@@ -3,7 +3,7 @@
 
 import { Alarm, now, type Moment } from "./clock.js";
 import { NO_CALL } from "./events.js";
-import { ANSWER_GRACE_MS, PROBE_MS } from "./limits.js";
+import { PROBE_MS } from "./limits.js";
 import { isFromFollower, Op } from "./protocol.js";
 import { probeRequest, type Answer, type Request } from "./request.js";
 import type { Session } from "./session.js";
@@ -38,10 +38,6 @@ export class LeaseStart {
   readonly #nextCheck = new Alarm(() => this.#check());
   #checking = false;
   #asking = false;
-  /** When the last probe was created. */
-  #askedAt = 0;
-  /** How many checks have found the last probe unanswered. */
-  #checkCount = 0;
   #stopped = false;
 
   constructor(session: Session, unanswered: ReadonlyMap<bigint, Request>) {
@@ -91,10 +87,7 @@ export class LeaseStart {
     }
 
     const left = this.timeBefore(acquire).monotonic + PROBE_MS - now();
-    if (left <= 0) {
-      if (this.#asking) this.#checkSilence();
-      else this.#ask();
-    }
+    if (left <= 0 && !this.#asking) this.#ask();
 
     this.#nextCheck.set(left > 0 ? left : PROBE_MS);
   }
@@ -104,26 +97,13 @@ export class LeaseStart {
     return undefined;
   }
 
-  /**
-   * Closes the connection if the last probe has had no answer for too long, and nothing else was
-   * received.
-   */
-  #checkSilence(): void {
-    // Count checks rather than elapsed time, because no answer is read while the event loop is
-    // busy.
-    this.#checkCount += 1;
-    if (this.#checkCount * PROBE_MS >= ANSWER_GRACE_MS) this.#session.closeIfSilent(this.#askedAt);
-  }
-
   #ask(): void {
     this.#asking = true;
-    this.#askedAt = now();
-    this.#checkCount = 0;
 
     const probe = probeRequest((outcome) => {
       this.#asking = false;
-      // Stop probing an older server, which doesn't support probes. Keep probing a follower, which
-      // may become the leader.
+      // Stop probing a server that refuses probes. Keep probing a follower, which may become the
+      // leader.
       if (
         outcome.type === "answered" &&
         outcome.reply.op !== Op.Released &&

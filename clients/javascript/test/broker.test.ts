@@ -88,7 +88,7 @@ for (const [name, lose] of [
   });
 }
 
-test("a lost acquire is Indeterminate and not sent again if the server does not know withdrawals", async () => {
+test("a lost acquire is Indeterminate and not sent again if the server refuses its withdrawal", async () => {
   const server = await serve({
     onRequest: ({ op, peer, requestId }) => (op === "A" ? peer.socket.destroy() : peer.reply("N", requestId)),
   });

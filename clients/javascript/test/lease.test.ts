@@ -39,7 +39,7 @@ test("a lease counts from the last proof that the lock was not granted yet", asy
   assert.ok(from > acquireAt && from <= probeAt, `${acquireAt} < ${from} <= ${probeAt}`);
 });
 
-test("a lease counts from the acquire if the server is too old to prove more", async () => {
+test("a lease counts from the acquire if the server refuses probes", async () => {
   const { ticket, acquireAt } = await grantAfterProbe("N");
   assert.ok(ticket.validBefore - TIMES.lease * 1000 <= acquireAt);
 });

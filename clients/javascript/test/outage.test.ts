@@ -50,10 +50,12 @@ async function silenceIsNamed(): Promise<void> {
   });
 }
 
-async function olderServerIsNotSuspected(): Promise<void> {
+async function silenceIsFoundAfterARefusedProbe(): Promise<void> {
+  const answer = friendly();
   const server = await serve({
     onRequest: (request) => {
-      if (request.op === "A" && request.wait === 0) request.peer.grant(request, 100n);
+      if (request.peer !== server.requests[0]!.peer) answer(request);
+      else if (request.op === "A" && request.wait === 0) request.peer.grant(request, 100n);
       else if (request.token === request.requestId) request.peer.reply("N", request.requestId);
     },
   });
@@ -61,12 +63,11 @@ async function olderServerIsNotSuspected(): Promise<void> {
   const waiting = broker.acquire("k", { wait: 20, lease: 30 });
   await until(() => server.requests.length === 2, "the probe");
   const ticket = await broker.acquire("other", { wait: 0, lease: 30 });
-  await assert.rejects(ticket.release(), { code: "ReleaseUnconfirmed" });
-  const [acquire] = server.requests;
-  acquire!.peer.grant(acquire!, 101n);
-  assert.equal((await waiting).token, 101n);
+  await ticket.release();
+  await (await waiting).release();
+  assert.ok(server.requests.some((request) => withdraws(request, server.requests[0]!)));
 }
 
 test("calls that meet an outage", async () => {
-  await Promise.all([releaseGoesOn(), withdrawalGoesOnButDelaysNoClose(), silenceIsNamed(), olderServerIsNotSuspected()]);
+  await Promise.all([releaseGoesOn(), withdrawalGoesOnButDelaysNoClose(), silenceIsNamed(), silenceIsFoundAfterARefusedProbe()]);
 });
