@@ -189,10 +189,7 @@ final class Acquire {
     private void withdraw() {
         attempt.handled = new CompletableFuture<>();
         releaser.withdraw(attempt, attempt.handled);
-        // An older server keeps the request in its queue, so it counts until it ends.
-        if (attempt.session().confirmsWithdrawals()) {
-            listener.finished();
-        }
+        listener.finished();
     }
 
     /** Ends a long wait whose token is refused, because it would otherwise try for days. Warns of other obstacles. */
@@ -258,10 +255,10 @@ final class Acquire {
             isLate = phase != Phase.DONE && System.nanoTime() - end >= 0;
             if (isLate) {
                 done();
+                listener.finished();
             }
 
             if (phase == Phase.DONE) {
-                listener.finished();
                 end = System.nanoTime() + Limits.RELEASE_WINDOW.toNanos();
             } else {
                 phase = Phase.WITHDRAWING;
@@ -310,7 +307,6 @@ final class Acquire {
                 if (granted) {
                     releaser.release(grantOf(reply));
                 }
-                listener.finished();
                 return;
             }
             if (granted) {

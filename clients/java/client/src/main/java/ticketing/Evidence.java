@@ -28,7 +28,7 @@ final class Evidence {
     /** The {@link WallClock#lead} at that time. */
     private long provenWallLead;
 
-    /** Servers that know withdrawals answer in the order of their decisions. */
+    /** Servers that confirm withdrawals answer in the order of their decisions. */
     private boolean keepsOrder;
 
     /** The last probe, if it has no answer or was refused. */

@@ -107,15 +107,15 @@ class WithdrawalTest {
     }
 
     @Test
-    void aLostAcquireIsIndeterminateIfTheServerDoesNotKnowWithdrawals() throws Exception {
-        Consumer<Received> older = r -> {
+    void aLostAcquireIsIndeterminateIfTheServerRefusesItsWithdrawal() throws Exception {
+        Consumer<Received> refusing = r -> {
             if (r.op() == 'A') {
                 r.peer().cut();
             } else {
                 r.peer().reply('N', r.requestId());
             }
         };
-        try (ScriptedServer server = ScriptedServer.single(older);
+        try (ScriptedServer server = ScriptedServer.single(refusing);
                 Broker broker = connect(server)) {
             assertThrows(TicketingException.Indeterminate.class, () -> broker.acquire("k", TIMES));
             assertEquals("AR", ops(server));
