@@ -10,10 +10,15 @@ def blocks(text, language):
     return re.findall(rf"^```{language}\n(.*?)^```$", text, re.DOTALL | re.MULTILINE)
 
 
+def section(heading: str, page: str = "fencing") -> str:
+    """Return the text below a heading of a page of the handbook."""
+    text = (REPOSITORY / f"docs/src/{page}.md").read_text()
+    return text.split(f"\n## {heading}\n")[1].split("\n## ")[0]
+
+
 def recipe(heading, language="sql", page="fencing"):
     """Return the block below a heading of a page of the handbook."""
-    text = (REPOSITORY / f"docs/src/{page}.md").read_text()
-    (block,) = blocks(text.split(f"\n## {heading}\n")[1].split("\n## ")[0], language)
+    (block,) = blocks(section(heading, page), language)
     return block
 
 

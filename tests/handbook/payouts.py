@@ -1,0 +1,374 @@
+"""Runs the payout of docs/src/fencing.md on PostgreSQL and MySQL, with a simulated provider.
+
+A worker is frozen before each of its steps in turn, while a rival and the job carry on. Then it
+wakes up or dies. Run it under `ticketing-server dev`.
+"""
+
+import contextlib
+import itertools
+import re
+import time
+from collections.abc import Callable, Iterator
+from concurrent.futures import ThreadPoolExecutor, wait
+from typing import Any, NamedTuple
+from uuid import uuid4
+
+import psycopg
+import pymysql
+from controls import Control
+from databases import mysql, postgresql
+from recipes import blocks, section, statements
+from servers import PATIENCE_SECONDS, eventually
+from ticketing import Broker
+
+BALANCE = 100
+LEASE_SECONDS = 1
+KEY_LIFETIME_HOURS = 24
+LOOK_PAUSE_SECONDS = 0.002
+PAY = "-- Pay,"
+PAGE = "".join(blocks(section("Pay out money"), "sql"))
+OVERPAID = f"paid {2 * BALANCE} from a balance of {BALANCE}"
+PAID_TWICE = "a payout was paid twice"
+WRONG_ANSWER = "the caller got a wrong answer"
+# The order of "Sell a seat": claim, pay, record. Even an idempotency key doesn't make it safe.
+SALE_ORDER = f"""
+UPDATE accounts SET fence = $token
+  WHERE id = $account AND balance >= $amount AND fence <= $token;  -- no row: retry
+{PAY}
+BEGIN;
+UPDATE accounts SET balance = balance - $amount
+  WHERE id = $account AND fence = $token;  -- no row: roll back, and retry
+INSERT INTO payouts (id, account, recipient, amount, state)
+  VALUES ($id, $account, $recipient, $amount, 'paid');  -- duplicate key: roll back
+COMMIT;
+"""
+
+Step = tuple[str, str]
+Values = dict[str, Any]
+
+account_ids = itertools.count(1)
+
+
+class Killed(BaseException):
+    """Ends a worker in the middle of its work."""
+
+
+class Database(NamedTuple):
+    # One connection each. The test itself and the last run of the job use the observer's.
+    worker: Any
+    rival: Any
+    observer: Any
+    # Its row ends with the number of statements that are waiting for another transaction.
+    waiters_query: str
+
+    def rows(self, query: str, *values: object) -> list[Any]:
+        self.observer.execute(query, values)
+        return list(self.observer.fetchall())
+
+    def is_blocked(self) -> bool:
+        return int(self.rows(self.waiters_query)[0][-1]) > 0
+
+
+class Provider:
+    """Pays once for each idempotency key, for as long as it remembers the key."""
+
+    def __init__(self) -> None:
+        self.payments: list[tuple[str, str, int]] = []
+        self.hour = 0
+        self.expiry_hours: dict[str, int] = {}
+        # What the next call loses: its "request" or its "answer".
+        self.loses: str | None = None
+
+    def pay(self, key: str, recipient: str, amount: int) -> bool:
+        """Return whether the caller gets a confirmation."""
+        lost, self.loses = self.loses, None
+        if lost != "request" and self.expiry_hours.get(key, 0) <= self.hour:
+            self.expiry_hours[key] = self.hour + KEY_LIFETIME_HOURS
+            self.payments.append((key, recipient, amount))
+        return lost is None
+
+
+def steps_of(sql: str) -> list[Step]:
+    """Return the statements with their comments, and `PAY` where the provider is called."""
+    before, after = sql.split(PAY)
+    return [*statements(before), (PAY, ""), *statements(after)]
+
+
+def without_fence(sql: str) -> str:
+    """Return the recipe for those who use no lock server."""
+    return re.sub(r".*\$token.*\n", "", sql)
+
+
+class Account:
+    """A new account with its own lock and provider, and the code that pays out from it."""
+
+    def __init__(self, database: Database, sql: str) -> None:
+        self.database = database
+        self.steps = steps_of(sql)
+        self.commit_step = self.steps.index(("COMMIT", ""))
+        self.provider = Provider()
+        self.id = next(account_ids)
+        self.key = f"account-{self.id}"
+        self.answers: list[tuple[str, str]] = []
+        database.observer.execute("INSERT INTO accounts VALUES (%s, %s, 0)", (self.id, BALANCE))
+
+    def new_request(self, amount: int) -> Values:
+        return {"id": str(uuid4()), "account": self.id, "recipient": "Ada", "amount": amount}
+
+    def follow(
+        self, cursor: Any, steps: list[Step], values: Values, before: Callable[[int], None]
+    ) -> str:
+        """Run steps until the comment of one says to stop, and return that comment."""
+        for index, (statement, comment) in enumerate(steps):
+            before(index)
+            if statement == PAY:
+                if not self.provider.pay(values["id"], values["recipient"], values["amount"]):
+                    return "not confirmed"
+                continue
+
+            try:
+                cursor.execute(statement, values)
+                must_stop = comment.startswith("no row") and cursor.rowcount == 0
+            except (psycopg.errors.UniqueViolation, pymysql.IntegrityError):
+                assert comment.startswith("duplicate key"), statement
+                must_stop = True
+
+            if must_stop:
+                before(index + 1)
+                cursor.execute("COMMIT" if "commit" in comment else "ROLLBACK")
+                return comment
+            if statement.startswith("SELECT"):
+                names = [column[0] for column in cursor.description]
+                values = values | dict(zip(names, cursor.fetchone(), strict=True))
+        return ""
+
+    def serve(
+        self,
+        cursor: Any,
+        request: Values,
+        token: int | None,
+        before: Callable[[int], None] = lambda index: None,
+    ) -> str:
+        """Handle a request, and record what the caller is told, unless that is to retry."""
+        stop = self.follow(cursor, self.steps, request | {"token": token}, before)
+        if "stored state" in stop:
+            cursor.execute("SELECT state FROM payouts WHERE id = %(id)s", request)
+            self.answers.append((request["id"], cursor.fetchone()[0]))
+        elif "retry" not in stop:
+            self.answers.append((request["id"], "refused" if "refusal" in stop else "due"))
+        return stop
+
+    def run_job(self, cursor: Any) -> None:
+        """Run the steps after the commit for each due payout. The job knows only their ids."""
+        paying = self.steps[self.commit_step + 1 :]
+        cursor.execute("SELECT id FROM payouts WHERE account = %s AND state = 'due'", (self.id,))
+        for (payout,) in cursor.fetchall():
+            self.follow(cursor, paying, {"id": str(payout)}, lambda index: None)
+
+    def pass_hours(self, hours: int) -> None:
+        self.provider.hour += hours
+        age = f"UPDATE payouts SET created = created - INTERVAL '{hours}' HOUR WHERE account = %s"
+        self.database.observer.execute(age, (self.id,))
+
+    def records(self, state: str) -> list[tuple[str, str, int]]:
+        query = "SELECT id, recipient, amount FROM payouts WHERE account = %s AND state = %s"
+        return sorted((str(id), *rest) for id, *rest in self.database.rows(query, self.id, state))
+
+    def check_limit(self, funds: int = BALANCE) -> int:
+        """Check that nothing was paid twice or beyond the funds, and return the sum paid."""
+        payments = self.provider.payments
+        assert len(payments) == len({key for key, *_ in payments}), PAID_TWICE
+        paid = sum(amount for *_, amount in payments)
+        assert paid <= funds, f"paid {paid} from a balance of {funds}"
+        return paid
+
+    def settle_and_check(self, funds: int = BALANCE) -> int:
+        """Run the job, compare the records with the payments, and return how much was paid."""
+        self.run_job(self.database.observer)
+        paid = self.check_limit(funds)
+
+        assert self.records("due") == [], "a payout was left unpaid"
+        assert self.records("paid") == sorted(self.provider.payments), "the records are wrong"
+        balance = self.database.rows("SELECT balance FROM accounts WHERE id = %s", self.id)
+        assert balance == [(funds - paid,)], "the debits don't match the payments"
+        for payout, state in self.answers:
+            assert (state != "refused") == (payout in self.provider.expiry_hours), WRONG_ANSWER
+        return paid
+
+
+@contextlib.contextmanager
+def token_for(account: Account, broker: Broker | None) -> Iterator[int | None]:
+    """Hold the account's lock, if there is a lock server."""
+    if broker is None:
+        yield None
+        return
+    with broker.acquire(account.key, wait=PATIENCE_SECONDS, lease=PATIENCE_SECONDS) as ticket:
+        yield ticket.token
+
+
+class Freeze(NamedTuple):
+    step: int
+    is_fatal: bool
+    is_rival_a_retry: bool
+    amount: int
+
+
+@contextlib.contextmanager
+def naming(freeze: Freeze) -> Iterator[None]:
+    """Say which race a failure belongs to."""
+    try:
+        yield
+    except AssertionError as error:
+        raise AssertionError(f"{freeze}: {error}") from error
+
+
+def race(account: Account, freeze: Freeze, token: int | None, broker: Broker | None) -> None:
+    database = account.database
+    request = account.new_request(freeze.amount)
+    rival_request = request if freeze.is_rival_a_retry else account.new_request(freeze.amount)
+    rivals = []
+
+    def run_rival() -> None:
+        with token_for(account, broker) as rival_token:
+            account.serve(database.rival, rival_request, rival_token)
+        account.run_job(database.rival)
+
+    def before(index: int) -> None:
+        if index > account.commit_step:
+            wait(rivals, PATIENCE_SECONDS)  # A rival that the transaction has blocked goes first.
+        if index != freeze.step:
+            return
+
+        rivals.append(pool.submit(run_rival))
+        deadline = time.monotonic() + PATIENCE_SECONDS
+        while wait(rivals, LOOK_PAUSE_SECONDS).not_done and not database.is_blocked():
+            assert time.monotonic() < deadline, "the rival hangs"
+        if freeze.is_fatal:
+            raise Killed
+
+    with ThreadPoolExecutor(1) as pool:
+        try:
+            stop = account.serve(database.worker, request, token, before)
+        except Killed:
+            stop = None
+        finally:
+            database.worker.execute("ROLLBACK")  # The database does this when a connection ends.
+        (rival,) = rivals
+        rival.result(PATIENCE_SECONDS)
+
+    assert account.settle_and_check() >= freeze.amount, "nobody was paid"
+    if broker and freeze.step == 0 and not freeze.is_fatal:
+        assert "retry" in stop, "a late holder got through"
+
+
+def check_freezes(database: Database, sql: str, broker: Broker | None) -> int:
+    """Freeze a worker at every step, and return the number of races."""
+    either = False, True
+    cases = itertools.product(range(len(steps_of(sql))), either, either, (BALANCE, BALANCE // 2))
+    races = [(Account(database, sql), Freeze(*case)) for case in cases]
+
+    # All workers take their locks now and never release them, so the leases expire together.
+    def lock(account: Account) -> Any:
+        return broker.acquire(account.key, wait=PATIENCE_SECONDS, lease=LEASE_SECONDS)
+
+    tickets = [broker and eventually(lock, account) for account, _ in races]
+    for (account, freeze), ticket in zip(races, tickets, strict=True):
+        with naming(freeze):
+            race(account, freeze, ticket and ticket.token, broker)
+    return len(races)
+
+
+def check_unclear_answers(database: Database, sql: str) -> None:
+    for lost, is_late in itertools.product(("answer", "request"), (False, True)):
+        account = Account(database, sql)
+        account.provider.loses = lost
+        account.serve(database.worker, account.new_request(BALANCE), 1)
+        account.pass_hours(KEY_LIFETIME_HOURS if is_late else KEY_LIFETIME_HOURS // 2 - 1)
+
+        if is_late:
+            account.run_job(database.observer)
+            account.check_limit()
+            assert len(account.records("due")) == 1, "the alert must find the payout"
+        else:
+            assert account.settle_and_check() == BALANCE
+
+
+def check_refusal_is_final(database: Database, sql: str) -> None:
+    """A delayed copy of a refused request arrives after a deposit."""
+    account = Account(database, sql)
+    request = account.new_request(2 * BALANCE)
+    account.serve(database.rival, request, 2)
+
+    deposit = "UPDATE accounts SET balance = balance + %s WHERE id = %s"
+    database.observer.execute(deposit, (BALANCE, account.id))
+    account.serve(database.worker, request, 3)
+    assert account.settle_and_check(2 * BALANCE) == 0
+
+
+def check_negative_amount(database: Database) -> None:
+    account = Account(database, PAGE)
+    with contextlib.suppress(psycopg.errors.CheckViolation, pymysql.OperationalError):
+        account.serve(database.worker, account.new_request(-1), 1)
+    database.worker.execute("ROLLBACK")
+    assert account.settle_and_check() == 0
+
+
+def check(name: str, database: Database, table: str, broker: Broker) -> None:
+    columns = "id bigint PRIMARY KEY, balance bigint, fence bigint NOT NULL DEFAULT 0"
+    database.observer.execute(f"CREATE TABLE accounts ({columns})")
+    database.observer.execute(f"CREATE TABLE {table}")
+
+    count = check_freezes(database, PAGE, broker)
+    count += check_freezes(database, without_fence(PAGE), None)
+    check_unclear_answers(database, PAGE)
+    check_refusal_is_final(database, PAGE)
+    check_negative_amount(database)
+
+    with Control(PAGE, SALE_ORDER, OVERPAID).breaking(PAGE) as sql:
+        check_freezes(database, sql, broker)
+    with Control(" AND balance >= $amount", "", OVERPAID).breaking(PAGE) as sql:
+        check_freezes(database, without_fence(sql), None)
+    age_limit = re.search(" AND created > [^;]*", PAGE)[0]
+    with Control(age_limit, "", PAID_TWICE).breaking(PAGE) as sql:
+        check_unclear_answers(database, sql)
+    with Control("no row: commit", "no row: roll back", WRONG_ANSWER).breaking(PAGE) as sql:
+        check_refusal_is_final(database, sql)
+    print(f"payouts: {name} passed {count} races, and the order of the sale {OVERPAID}", flush=True)
+
+
+@contextlib.contextmanager
+def connected(connect: Callable[[], Any], waiters_query: str) -> Iterator[Database]:
+    with connect() as worker, connect() as rival, connect() as observer:
+        yield Database(worker.cursor(), rival.cursor(), observer.cursor(), waiters_query)
+
+
+def check_postgresql(table: str, broker: Broker) -> None:
+    waiters = "SELECT count(*) FROM pg_locks WHERE NOT granted"
+    with (
+        postgresql() as url,
+        connected(lambda: psycopg.connect(url, autocommit=True), waiters) as database,
+    ):
+        check("PostgreSQL", database, table, broker)
+
+
+def check_mysql(table: str, broker: Broker) -> None:
+    waiters = "SHOW GLOBAL STATUS LIKE 'Innodb_row_lock_current_waits'"
+    table = table.replace("uuid", "char(36)").replace("timestamptz", "timestamp")
+    with mysql() as socket:
+        with pymysql.connect(unix_socket=socket) as connection:
+            connection.query("CREATE DATABASE bank")
+
+        options = {"unix_socket": socket, "database": "bank", "autocommit": True}
+        options["client_flag"] = pymysql.constants.CLIENT.FOUND_ROWS
+        with connected(lambda: pymysql.connect(**options), waiters) as database:
+            check("MySQL", database, table, broker)
+
+
+def main() -> None:
+    table = re.search(r"-- The table is: (.*?)\nBEGIN", PAGE, re.DOTALL)[1].replace("--", "")
+    with Broker.from_env() as broker:
+        check_postgresql(table, broker)
+        check_mysql(table, broker)
+
+
+main()
