@@ -4,4 +4,5 @@ set -euo pipefail
 . "$(dirname "$0")/../lib/install.sh"
 
 debian curl haproxy iproute2 jq mariadb-server openssl postgresql
+conda_forge minio minio-server=2025.01.20.14.49.07
 pypi handbook django==5.2.20 'moto[dynamodb]==5.2.7' 'psycopg[binary]==3.3.10' pymysql==1.2.4 sqlalchemy==2.1.10
