@@ -1,10 +1,12 @@
 #!/usr/bin/env bash
 # Follows every link and anchor of all Markdown files, and of the handbook as mdBook builds it in target/book.
+# Also tests the sidebar, the search and the links of the deployment form.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 
 .ci/install/book.sh
-PATH="${CI_TOOLS:-$PWD/target/ci-tools}/book/bin:$PATH"
+tools="${CI_TOOLS:-$PWD/target/ci-tools}"
+PATH="$tools/book/bin:$tools/book-node/bin:$PATH"
 work=$(mktemp --directory)
 trap 'rm -r "$work"' EXIT
 
@@ -22,6 +24,8 @@ for page in docs/src/*.md; do
   [ "$name" = SUMMARY ] || [ -f "target/book/$name.html" ] ||
     { echo "$page is not in the book; add it to docs/src/SUMMARY.md" >&2; exit 1; }
 done
+
+node --test docs/book.test.cjs
 
 # The links of the page for missing addresses begin at the root of a web server.
 rm target/book/404.html

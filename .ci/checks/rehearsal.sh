@@ -5,7 +5,7 @@ set -euo pipefail
 cd "$(dirname "$0")/../.."
 export CI_TOOLS="${CI_TOOLS:-$PWD/target/ci-tools}"
 unset CARGO_TARGET_DIR
-[ $# != 0 ] || set -- format tidy documents manifests go java
+[ $# != 0 ] || set -- format tidy documents manifests book go java
 work=$(mktemp --directory)
 trap 'rm -rf "$work"' EXIT
 git clone --quiet . "$work/clone"

@@ -1,6 +1,7 @@
 //! Development tasks: `cargo xtask COMMAND`.
 
 mod bench;
+mod book;
 mod chaos;
 mod ci;
 mod conformance;
@@ -32,6 +33,8 @@ struct Arguments {
 enum Command {
     /// Measure the server, a bare echo server and other lock servers found on this machine.
     Bench(bench::Arguments),
+    /// Turn the clients' READMEs into pages of the handbook. `mdbook build docs` runs this.
+    Book(book::Arguments),
     /// Test real cluster processes that are killed, stopped, disconnected and replaced under load.
     Chaos(chaos::Arguments),
     /// Run the checks that a change must pass, in the work tree.
@@ -67,6 +70,7 @@ type TaskResult = Result<(), String>;
 fn main() -> ExitCode {
     let result = match Arguments::parse().command {
         Command::Bench(arguments) => bench::run(&arguments),
+        Command::Book(arguments) => book::run(&arguments),
         Command::Chaos(arguments) => chaos::run(&arguments),
         Command::Ci(arguments) => ci::run(&arguments),
         Command::Conformance(arguments) => conformance::run(&arguments),

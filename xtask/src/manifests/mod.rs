@@ -5,7 +5,7 @@ mod files;
 mod go;
 mod npm;
 mod places;
-mod project;
+pub(crate) mod project;
 mod template;
 
 use crate::TaskResult;

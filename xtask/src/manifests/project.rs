@@ -6,10 +6,10 @@ use std::collections::BTreeMap;
 const PATH: &str = "packaging/project.toml";
 
 /// The values of the file by name.
-pub(super) struct Project(BTreeMap<String, String>);
+pub(crate) struct Project(BTreeMap<String, String>);
 
 impl Project {
-    pub(super) fn read() -> Result<Self, String> {
+    pub(crate) fn read() -> Result<Self, String> {
         Self::parse(&read(PATH)?)
     }
 
@@ -35,7 +35,7 @@ impl Project {
         Ok(Self(values))
     }
 
-    pub(super) fn value(&self, name: &str) -> Result<&str, String> {
+    pub(crate) fn value(&self, name: &str) -> Result<&str, String> {
         self.0.get(name).map(String::as_str).ok_or_else(|| format!("{PATH}: {name} is missing"))
     }
 }
