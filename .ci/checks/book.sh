@@ -15,6 +15,9 @@ git ls-files --cached --others --exclude-standard '*.md' |
   grep --invert-match --line-regexp --fixed-strings --file <(git ls-files --deleted) |
   lychee --offline --include-fragments --no-progress --files-from -
 
+# mdBook runs xtask. Build that first, so that messages of rustup or the compiler aren't taken for warnings of mdBook.
+cargo build --quiet --package xtask
+
 # mdBook only warns of faults such as a tag that is not closed.
 MDBOOK_LOG=warn mdbook build docs 2>&1 | tee "$work/log"
 [ ! -s "$work/log" ] || { echo "mdBook has warned; mend the pages that it names" >&2; exit 1; }
