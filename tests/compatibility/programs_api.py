@@ -26,7 +26,7 @@ TOKEN = "a token for this listing"
 # A loopback host of this process alone, so that no other takes its free ports.
 HOST = socket.inet_ntoa(((127 << 24) + (1 << 23) + getpid()).to_bytes(4, "big"))
 # What the help does not show.
-HIDDEN = ["--address=", "--tls=off", "--tls=system", "--tls=insecure"]
+HIDDEN = ["--tls=off", "--tls=system", "--tls=insecure"]
 # Every command of the server except `dev` accepts these flags, even if its help leaves them out.
 SHARED = {
     "--admin-socket": "admin",

@@ -13,7 +13,6 @@ pub const SINGLE_FINGERPRINT: [u8; 32] = [
 /// Derives the fingerprint that operators use in their proofs instead of the server's own. This
 /// keeps a client's proof from passing as an operator's, and an operator's token from working in a
 /// client. Intended for the commands of `ticketing-server`.
-#[doc(hidden)]
 pub fn operator_fingerprint(fingerprint: &[u8; 32]) -> [u8; 32] {
     let hash = digest(&SHA256, &[&b"ticketing/operator/v1"[..], fingerprint].concat());
     hash.as_ref().try_into().expect("SHA-256 has 32 bytes")

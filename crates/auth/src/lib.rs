@@ -40,20 +40,14 @@ mod x509;
 
 pub use cluster_id::{BOOTSTRAP_WINDOW_SECONDS, CLUSTER_ID_SIZE_BYTES, ClusterId, ClusterIdFault};
 #[cfg(feature = "duration")]
-#[doc(hidden)]
 pub use duration::parse_duration;
 pub use error::{TokenError, TokenFault};
-pub use identity::SINGLE_FINGERPRINT;
-#[doc(hidden)]
-pub use identity::operator_fingerprint;
-#[doc(hidden)]
-pub use limits::TOKEN_FILE_SIZE_BYTES_MAX;
+pub use identity::{SINGLE_FINGERPRINT, operator_fingerprint};
 pub use limits::{
-    PEM_FILE_SIZE_BYTES_MAX, TOKEN_COUNT_MAX, TOKEN_SIZE_BYTES_MAX, TOKEN_SIZE_BYTES_MIN,
+    PEM_FILE_SIZE_BYTES_MAX, TOKEN_COUNT_MAX, TOKEN_FILE_SIZE_BYTES_MAX, TOKEN_SIZE_BYTES_MAX,
+    TOKEN_SIZE_BYTES_MIN,
 };
-#[doc(hidden)]
 pub use lookalike::Lookalike;
-#[doc(hidden)]
 pub use misplaced_secret::is_misplaced_secret;
 pub use peer::{PEER_PROOF_SIZE_BYTES, PeerSide, PeerTokens};
 pub use pem::{Pem, PemFault};
@@ -62,15 +56,9 @@ pub use token::{ClientToken, PROOF_SIZE_BYTES};
 pub use token_list::{TokenForms, TokenList};
 pub use token_set::TokenSet;
 #[cfg(feature = "certificates")]
-#[doc(hidden)]
 pub use trust::{Overreach, Trust};
-#[doc(hidden)]
 pub use unfilled::{has_placeholder, is_unfilled_token};
-#[doc(hidden)]
 pub use url::{is_url, without_url_tokens};
-#[doc(hidden)]
-pub use visible::excerpt;
-pub use visible::{path_warning, visible, visible_path};
+pub use visible::{excerpt, path_warning, visible, visible_path};
 #[cfg(feature = "certificates")]
-#[doc(hidden)]
 pub use x509::{CertificateFields, Presenter};

@@ -38,15 +38,7 @@ impl PeerTokens {
         TokenList::from_value(name, value).map(Self::new)
     }
 
-    /// Reads the tokens from a file with one token per line, newest first.
-    ///
-    /// # Errors
-    /// Fails if the file cannot be read, is empty or too large, or contains an invalid token.
-    pub fn from_file(path: &Path) -> Result<Self, TokenError> {
-        TokenList::from_file(path).map(Self::new)
-    }
-
-    /// Like [`Self::from_file`], for content that was already read.
+    /// Reads the content of a file with one token per line, newest first.
     /// `path` is only used in messages.
     ///
     /// # Errors
@@ -65,7 +57,6 @@ impl PeerTokens {
 
     /// Returns the peer tokens as a [`TokenSet`], so the server can compare them with client
     /// tokens.
-    #[doc(hidden)]
     pub const fn as_token_set(&self) -> &TokenSet {
         &self.set
     }
@@ -151,13 +142,9 @@ mod tests {
 
     #[test]
     fn tokens_are_read_from_a_file() {
-        let directory = tempfile::tempdir().expect("a directory");
-        let path = directory.path().join("tokens");
-        let missing = PeerTokens::from_file(&path).expect_err("no file");
-        assert!(matches!(missing, TokenError::FileUnreadable { .. }), "{missing}");
-        std::fs::write(&path, "the newest peer token\nan older peer token\n").expect("written");
+        let content = b"the newest peer token\nan older peer token\n";
         let proof = tokens("an older peer token").prove(0, PeerSide::Dialer, b"hellos");
-        let read = PeerTokens::from_file(&path).expect("two tokens");
+        let read = PeerTokens::from_content(Path::new("tokens"), content).expect("two tokens");
         assert_eq!(read.verify(PeerSide::Dialer, b"hellos", &proof), Some(1));
     }
 

@@ -52,7 +52,6 @@ pub(crate) fn without_line_end(text: &[u8]) -> &[u8] {
 }
 
 /// Whether `character` is a space or invisible, and so goes unnoticed at either end of a value.
-#[doc(hidden)]
 pub fn is_blank(character: char) -> bool {
     character == ' ' || is_invisible(character)
 }

@@ -84,7 +84,6 @@ impl TokenSet {
     }
 
     /// See [`TokenList::guessable`].
-    #[doc(hidden)]
     pub fn guessable(&self) -> Option<&str> {
         self.guessable.as_deref()
     }
@@ -112,7 +111,6 @@ impl TokenSet {
     }
 
     /// Returns each token's line number, starting at 1.
-    #[doc(hidden)]
     pub fn lines(&self) -> &[usize] {
         &self.lines
     }

@@ -8,7 +8,6 @@ const SCHEMES: [&str; 2] = ["ticketing://", "ticketings://"];
 const PLACEHOLDER: &str = "TOKEN";
 
 /// Whether `value` begins with `ticketing://` or `ticketings://`, ignoring case, quotes and blanks.
-#[doc(hidden)]
 pub fn is_url(value: impl AsRef<std::ffi::OsStr>) -> bool {
     let value = value.as_ref().to_string_lossy().to_ascii_lowercase();
     // The first item of a quoted list has only the opening quote, which `bare` doesn't remove.
@@ -19,7 +18,6 @@ pub fn is_url(value: impl AsRef<std::ffi::OsStr>) -> bool {
 }
 
 /// Returns `message` with the token of each Ticketing URL replaced by `...`.
-#[doc(hidden)]
 pub fn without_url_tokens(message: &str) -> String {
     let hide = |word: &str| {
         let lower = word.to_ascii_lowercase();

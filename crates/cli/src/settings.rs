@@ -38,7 +38,6 @@ pub(crate) struct Settings {
     /// or 5 nodes, separated by commas.
     #[arg(
         long,
-        alias = "address",
         env = "TICKETING_ADDRESSES",
         hide_env_values = true,
         value_name = "ADDRESS",

@@ -52,12 +52,6 @@ pub fn unix_milliseconds() -> u64 {
     SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |time| time.as_millis() as u64)
 }
 
-/// A deprecated alias of [`unique_unix_millisecond`].
-#[deprecated(note = "use `unique_unix_millisecond`")]
-pub fn own_unix_millisecond() -> u64 {
-    unique_unix_millisecond()
-}
-
 /// Returns a Unix time in milliseconds that no earlier run of the server can have returned, unless
 /// the clock was set back. Sleeps for 1 ms, so that the result isn't in the future.
 pub fn unique_unix_millisecond() -> u64 {

@@ -42,10 +42,7 @@ mod storage;
 
 /// The state machine that turns request bytes into lock operations and replies, without I/O.
 pub mod engine {
-    pub use ticketing_engine::requests::{
-        Backlog, BusyCount, BusyCounts, BusyLimit, Clients, Counters, Durability, EndReason,
-        Engine, EngineSettings, FinalState, Outgoing, Persisted, Turn,
-    };
+    pub use ticketing_engine::requests::{Counters, Engine, EngineSettings, Persisted, Turn};
 }
 
 /// The I/O layer around the engine: sockets, tasks and timers.

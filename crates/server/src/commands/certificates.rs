@@ -128,7 +128,6 @@ pub(crate) fn issue(
         directory.write_secret(own.join(KEY_FILE), &certified.key)?;
     }
 
-    let warnings = servers.iter().flatten().filter_map(Host::certificate_warning);
-    print_warnings(&warnings.chain(ca.end_warning()).collect::<Vec<_>>());
+    print_warnings(ca.end_warning().as_slice());
     Ok(ca.node_end_unix_seconds())
 }

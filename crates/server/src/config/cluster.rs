@@ -80,10 +80,6 @@ pub enum ClusterError {
         excerpt(.0)
     )]
     SlotTwice(String),
-    /// An invalid peer token. This variant is no longer returned.
-    #[deprecated(note = "a start fails with `StartError::Credentials`")]
-    #[error(transparent)]
-    Token(ticketing_auth::TokenError),
 }
 
 fn missing_remedy(name: &str) -> &'static str {

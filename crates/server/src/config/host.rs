@@ -69,17 +69,6 @@ impl Host {
         }
     }
 
-    /// Returns a warning if some clients would reject a certificate for this host.
-    pub(crate) fn certificate_warning(&self) -> Option<String> {
-        self.0.contains('_').then(|| {
-            format!(
-                "{}: Java clients before 0.1.1 reject TLS host names that contain an underscore; \
-                 upgrade them, or add a host name without an underscore",
-                self.0
-            )
-        })
-    }
-
     /// Whether the host is a non-loopback IP address, which would change if the node moved to
     /// another machine.
     pub(crate) fn is_fixed_to_machine(&self) -> bool {

@@ -104,8 +104,7 @@ impl OwnSettings {
         hash_set(forms.map(blake3::Hash::from_bytes))
     }
 
-    /// Named operators count here and not as `rights`, which affect the choice of a leader. Without
-    /// any, the hash is that of the releases that don't know them.
+    /// Named operators count here and not as `rights`, which affect the choice of a leader.
     fn hash_of_operator_tokens(&self) -> blake3::Hash {
         let unlimited = self.operators.iter().flat_map(OperatorTokens::of_settings);
         let forms = unlimited.flat_map(|token| token.forms).map(blake3::Hash::from_bytes);
@@ -239,7 +238,7 @@ mod tests {
     }
 
     #[test]
-    fn the_settings_of_0_1_3_keep_their_positions_and_their_effect_on_the_leader() {
+    fn released_settings_keep_their_positions_and_their_effect_on_the_leader() {
         let released = "peer_token client_tokens rights tls long_holds durable max_connections \
             max_keys max_waiters_per_key max_in_flight removed_token_grace operator_tokens \
             auto_step_down";
@@ -259,7 +258,7 @@ mod tests {
     }
 
     #[test]
-    fn a_node_of_0_1_2_is_compared_in_the_numbers_that_it_has() {
+    fn a_node_with_fewer_settings_is_compared_in_the_numbers_that_it_has() {
         assert_eq!(status(11, &[]), "");
         assert_eq!(status(11, &[3, 10]), "differs slot=0 settings=tls,removed_token_grace\n");
     }

@@ -127,8 +127,7 @@ impl NamedOperators {
         })
     }
 
-    /// The `operators` line of the status, or `None` if there are no operators. All names are on
-    /// one line, because the `status --json` of older releases drops repeated lines.
+    /// The `operators` line of the status, or `None` if there are no operators.
     pub(super) fn status(&self) -> Option<String> {
         let mut names: Vec<_> = self.all.iter().map(|rights| rights.name()).collect();
         names.sort_unstable();

@@ -2,7 +2,7 @@
 
 use crate::admin::server::AdminError;
 use crate::config::ConfigError;
-use crate::credentials::{CredentialError, TlsError};
+use crate::credentials::CredentialError;
 use crate::network::transport::listener::ListenError;
 use crate::storage::directory::{Origin, StateError};
 use crate::storage::start::ClockError;
@@ -41,8 +41,4 @@ pub enum StartError {
     /// A thread could not be spawned.
     #[error("cannot start a thread: {0}; raise the process limit")]
     Thread(io::Error),
-    /// A certificate cannot be used. This variant is no longer returned.
-    #[deprecated(note = "a start fails with `StartError::Credentials`")]
-    #[error(transparent)]
-    Tls(TlsError),
 }

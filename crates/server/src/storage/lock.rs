@@ -1,8 +1,7 @@
 //! The lock that keeps a second server out of a state directory.
 //!
 //! The directory itself is locked, because scripts remove files that look like stale locks. The
-//! `lock` file is locked too, because releases up to 0.1.1 only check that file, and NFS cannot
-//! lock directories.
+//! `lock` file is locked too, because NFS cannot lock directories.
 
 use super::checked_file::create_directory;
 use super::directory::{FILE_NAME_LOCK, StateError};

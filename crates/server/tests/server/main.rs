@@ -4,7 +4,6 @@
 #![cfg_attr(not(target_os = "linux"), allow(dead_code, reason = "see above"))]
 
 mod certificate;
-mod first_release;
 #[cfg(target_os = "linux")]
 mod process;
 mod sockets;

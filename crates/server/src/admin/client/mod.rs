@@ -42,7 +42,7 @@ impl AdminClient {
     /// # Errors
     /// If no server answers with a status.
     pub(crate) fn status(&self) -> Result<StatusText, String> {
-        // On the admin socket, servers of every version answer an empty request with their status.
+        // On the admin socket, an empty request asks for the status.
         let request = if let Self::Local(_) = self { "" } else { "status\n" };
         let read = |answer: Box<dyn Read>| io::read_to_string(answer.take(STATUS_SIZE_BYTES_MAX));
         let text = self.ask(request).and_then(read).map_err(|error| self.explain(&error))?;

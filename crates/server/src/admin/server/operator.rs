@@ -52,9 +52,7 @@ impl<'a> Operator<'a> {
     pub(super) async fn read_request(&mut self) -> io::Result<String> {
         let mut line = Vec::new();
         if self.is_local() {
-            // A timeout isn't an error: older versions of `status` send nothing and keep the
-            // connection open.
-            timeout(ADMIN_REQUEST_TIME_MAX, self.read_line(&mut line)).await.unwrap_or(Ok(()))?;
+            timeout(ADMIN_REQUEST_TIME_MAX, self.read_line(&mut line)).await??;
         } else {
             timeout(OPERATOR_STEP_TIME_MAX, self.read_line(&mut line)).await??;
             let name = line.strip_suffix(b"\n").ok_or(io::ErrorKind::InvalidData)?;

@@ -353,7 +353,7 @@ fn nodes_compare_operators_without_affecting_the_choice_of_a_leader() {
 
 /// Otherwise a cluster would report a difference throughout an upgrade.
 #[test]
-fn without_operator_lines_nodes_report_the_hash_of_0_1_11() {
+fn without_operator_lines_nodes_report_only_the_unlimited_tokens() {
     let peers = PeerTokens::from_value("peers", "the-secret-of-the-nodes").expect("valid");
     let id = ClientToken::new(OTHER.as_bytes()).expect("valid").id();
     for (flags, ids) in [(&[][..], &[][..]), (UNLIMITED, &id)] {
@@ -366,7 +366,7 @@ fn without_operator_lines_nodes_report_the_hash_of_0_1_11() {
 
 /// Otherwise a cluster would report a difference throughout an upgrade.
 #[test]
-fn with_operator_lines_nodes_report_the_hashes_of_0_1_12() {
+fn with_operator_lines_nodes_report_the_released_hashes() {
     let lines = [OF_CAROL, OF_ERIN, "operator disabled read missing.token a/"].concat();
     let rig = Rig::start(&lines, &[]).expect("valid");
     assert_eq!([rig.number("rights"), rig.number("operator_tokens")], [312_326_098, 2_597_989_577]);

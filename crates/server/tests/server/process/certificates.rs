@@ -203,12 +203,10 @@ fn certificates_take_every_list_that_a_new_cluster_takes() {
 }
 
 #[test]
-fn a_name_that_java_refuses_gets_its_certificate_and_a_warning() {
+fn a_name_with_an_underscore_gets_its_certificate_without_a_warning() {
     let home = tempfile::tempdir().expect("a directory");
     for command in [&["certificates", "--hosts"][..], &NEW] {
         let ended = run_in(home.path(), &[command, &["shop_locks,shop-locks,127.0.0.1"]].concat());
-        let warning = "ticketing-server: warning: shop_locks: Java clients before 0.1.1 reject TLS";
-        assert!(ended.status.success() && ended.errors.starts_with(warning), "{}", ended.errors);
-        assert_eq!(ended.errors.lines().count(), 1, "{}", ended.errors);
+        assert!(ended.status.success() && ended.errors.is_empty(), "{}", ended.errors);
     }
 }

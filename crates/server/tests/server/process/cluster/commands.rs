@@ -4,7 +4,6 @@ use super::rig::{Cluster, NODE_COUNT};
 use crate::process::rig::{PROGRAM, run};
 use crate::support::{acquire, eventually};
 use std::path::Path;
-use ticketing_server::clock::unix_milliseconds;
 use ticketing_test_servers::free_slots;
 
 #[test]
@@ -17,9 +16,7 @@ fn new_show_and_the_start_line_print_the_same_fingerprint() {
     let lines: Vec<_> = shown.output.lines().collect();
     assert_eq!(lines[..2], [&format!("fingerprint={fingerprint}"), "slot=1"]);
     assert!(lines[2].starts_with("begins_until=2") && lines[2].ends_with('Z'), "{lines:?}");
-    assert_eq!(lines.len(), 4 + NODE_COUNT, "a line for each slot: {lines:?}");
-    let end = lines[3 + NODE_COUNT].strip_prefix("begins_until_unix=").expect("the last line");
-    assert!(end.parse::<u64>().expect("seconds") > unix_milliseconds() / 1_000, "{lines:?}");
+    assert_eq!(lines.len(), 3 + NODE_COUNT, "a line for each slot: {lines:?}");
     assert!(lines[3].starts_with("slot 0 clients=127.0.0.1:"), "{lines:?}");
     let mut fresh = cluster.settings(1);
     fresh.retain(|(name, _)| *name != "TICKETING_SLOT");
