@@ -1,12 +1,15 @@
 """Runs the commands of growing.md, moving.md and securing.md, while clients use their locks.
 
-A machine is a directory, and this program stands in for `sudo` and `systemctl`. One client has a
-long hold, and several compete for another key. No key may have two holders, and none may lose it.
+A machine is a directory, and this program stands in for `sudo` and systemd, whose services run in
+`/`. One client has a long hold, and several compete for another key. No key may have two holders,
+and none may lose it. The `hosts` check follows growing.md under a real systemd.
 """
 
 import concurrent.futures
 import contextlib
 import itertools
+import os
+import pathlib
 import re
 import shlex
 import shutil
@@ -42,6 +45,11 @@ def steps(page):
     return re.findall(r"^```sh\n(.*?)^```$", text, re.DOTALL | re.MULTILINE)
 
 
+def read_settings(text: str) -> dict[str, str]:
+    """Return the variables in the text of an env file."""
+    return dict(re.findall(r"^(\w+)=(.*)$", text, re.MULTILINE))
+
+
 class Machine:
     """The settings and the state directory of one server."""
 
@@ -49,7 +57,32 @@ class Machine:
         self.processes = processes
         self.name = f"machine-{next(_machine_numbers)}"
         self.state = processes.directory / f"{self.name}.state"
+        self.home = processes.directory / f"{self.name}.home"
+        self.etc = processes.directory / f"{self.name}.etc"
         self.settings = {}
+        self.home.mkdir()
+
+    def paste(self, step: str) -> None:
+        """Run a step that only handles files, and let the next start use the resulting settings."""
+        script = step.replace("sudo ", "").replace("-g ticketing ", "")
+        script = script.replace("/etc/ticketing", self.etc.name)
+        script = script.replace(f"={self.etc.name}/", f"={self.etc}/")
+        environment = os.environ | {"HOME": str(self.home)}
+        subprocess.run(["sh", "-ec", script], cwd=self.etc.parent, env=environment, check=True)
+        if self.etc.exists():
+            self.settings = read_settings((self.etc / "server.env").read_text())
+
+    def passes(self, step: str) -> bool:
+        """Run the check of the new files, which `systemd-run` shows in place of the old ones."""
+        new = pathlib.Path(f"{self.etc}.new")
+        text = (new / "server.env").read_text().replace(f"{self.etc}/", f"{new}/")
+        words = shlex.split(step)
+        command = words[words.index("ticketing-server") :]
+        # The file's paths have been changed, so the command would warn of each.
+        del command[command.index("--expect-env") : command.index("--expect-env") + 2]
+        environment = os.environ | read_settings(text)
+        ended = subprocess.run(command, cwd="/", env=environment, capture_output=True)
+        return ended.returncode == 0
 
     def follow(self, step):
         """Run the commands of a step."""
@@ -77,7 +110,8 @@ class Machine:
     def start(self):
         """Start the server with the settings of the systemd unit, and with its own."""
         unit = ["--state-dir", self.state, "--admin-socket", f"{self.state}.socket"]
-        self.processes.start(self.name, "ticketing-server", *unit, "--long-holds", **self.settings)
+        command = ["env", "--chdir=/", "ticketing-server", *unit, "--long-holds"]
+        self.processes.start(self.name, *command, **self.settings)
 
     def stop(self):
         """Stop the server gracefully."""
@@ -95,10 +129,33 @@ def configure(machines):
     slots = ",".join(f"{address}/{free_address()}" for address in addresses)
     command = ["ticketing-server", "cluster", "new", "--slots", slots]
     identity = subprocess.check_output(command, text=True)
-    shared = dict(re.findall(r"^(\w+)=(.*)$", identity, re.MULTILINE))
+    shared = read_settings(identity)
     for slot, (machine, address) in enumerate(zip(machines, addresses, strict=True)):
         machine.settings = shared | {"TICKETING_SLOT": str(slot), "TICKETING_LISTEN": address}
     return re.search(r"TICKETING_URL=(.*)", identity)[1]
+
+
+def hand_out(machines: list[Machine]) -> str:
+    """Give each machine its directory for a new set-up with TLS, and return the clients' URL."""
+    folders = [machine.home / "ticketing-node" for machine in machines]
+    for folder in folders:
+        shutil.rmtree(folder, ignore_errors=True)
+
+    if len(machines) == 1:
+        (made,) = certificates(machines[0].processes, 1)
+        shutil.copytree(made, folders[0])
+        address = free_address()
+        settings = [f"LISTEN={address}", "DURABLE=true", "TLS_CERT=cert.pem", "TLS_KEY=key.pem"]
+        (folders[0] / "node.env").write_text("".join(f"TICKETING_{line}\n" for line in settings))
+        return f"ticketings://{address}?ca={made / 'ca.pem'}"
+
+    made = machines[0].processes.directory / f"cluster-{next(_machine_numbers)}"
+    slots = ",".join(f"{free_address()}/{free_address()}" for _ in machines)
+    command = ["ticketing-server", "cluster", "new", "--tls", "--slots", slots, "--out", made]
+    subprocess.run(command, check=True, stdout=subprocess.DEVNULL)
+    for slot, folder in enumerate(folders):
+        shutil.copytree(made / f"slot-{slot}", folder)
+    return (made / "url").read_text().strip()
 
 
 def certificates(processes, count):
@@ -193,20 +250,29 @@ def drain(machine, step, hold):
 
 def grow(processes, *counts, is_reusing=True):
     """Go through these numbers of servers, by default reusing the old machines."""
-    drain_step, disable, prepare, enable, wait = steps("growing.md")
+    stage, check, drain_step, disable, prepare, swap, enable, wait = steps("growing.md")
     title = "from " + " to ".join(map(str, counts))
     with under_load(processes, counts[0], title) as (machines, _, clients, hold):
         for count in counts[1:]:
+            reused = machines if is_reusing else []
+            new = (reused + [Machine(processes) for _ in range(count)])[:count]
+            url = hand_out(new)
+            for machine in new:
+                machine.paste(stage.rpartition(" &&")[0])
+                assert not machine.passes(check), "the check has accepted relative paths"
+                machine.paste(stage)
+                assert machine.passes(check)
+            clients.expect_grant()
+
             drain(machines[-1], drain_step, hold)
             for machine in machines:
                 machine.follow(disable)
 
-            reused = machines if is_reusing else []
-            machines[:] = (reused + [Machine(processes) for _ in range(count)])[:count]
+            machines[:] = new
             if count == 1:
                 machines[0].follow(prepare)
-            url = configure(machines)
             for machine in machines:
+                machine.paste(swap)
                 machine.follow(enable)
             machines[0].follow(wait)
             hold = clients.connect(url).acquire("report", **HOLD_TERMS)

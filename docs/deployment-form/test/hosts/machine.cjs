@@ -1,4 +1,4 @@
-// An emulated Debian machine without a network card. It takes commands through a serial port.
+// An emulated Debian machine. It takes commands through a serial port, and can only reach a machine that it is cabled to.
 "use strict";
 
 const assert = require("node:assert/strict");
@@ -16,6 +16,8 @@ const UNIT = "[Service]\nUser=root\nWorkingDirectory=~\nExecStart=/bin/bash /ste
 const KERNEL_OPTIONS =
   "root=/dev/nvme0n1 rootwait rw console=ttyS0 quiet apparmor=0 mitigations=off no_timer_check " +
   "systemd.default_timeout_start_sec=600 systemd.mask=getty.target systemd.mask=timers.target";
+/** The addresses at the two ends of a cable. */
+const [SERVER_ADDRESS, CLIENT_ADDRESS] = ["192.0.2.1", "192.0.2.2"];
 
 /** @type {(tools: string, files: string[], work: string) => void} */
 const makeDisk = (tools, files, work) => {
@@ -23,7 +25,7 @@ const makeDisk = (tools, files, work) => {
   run("cp", ["--archive", join(tools, "root"), root]);
   run("install", ["-Dt", join(root, "usr/libexec/docker/cli-plugins"), join(tools, "compose/bin/docker-compose")]);
   run("cp", [...files, join(root, "root")]);
-  run("cp", [join(__dirname, "steps.sh"), root]);
+  run("cp", [join(__dirname, "steps.sh"), join(__dirname, "network.pl"), root]);
   writeFileSync(join(root, "etc/hostname"), "locks\n");
   writeFileSync(join(root, "etc/hosts"), "127.0.0.1 localhost locks locks.example\n");
   writeFileSync(join(root, "etc/resolv.conf"), "");
@@ -56,14 +58,30 @@ class Machine {
     makeDisk(tools, files, this.#work);
   }
 
-  /** @returns {Promise<void>} */
-  async boot() {
+  /**
+   * Boots two machines with a cable between them. The client knows the server as `locks.example`.
+   * @type {(server: Machine, client: Machine) => Promise<void>}
+   */
+  static async bootCabled(server, client) {
+    const bootEnd = async (own, other, address) => {
+      const [local, remote] = [own, other].map((machine) => join(machine.#work, "cable"));
+      const cable = `dgram,id=cable,local.type=unix,local.path=${local},remote.type=unix,remote.path=${remote}`;
+      await own.boot(["-netdev", cable, "-device", `virtio-net-pci,netdev=cable,romfile=,mac=02:00:00:00:00:0${address.at(-1)}`]);
+
+      const hosts = `printf '127.0.0.1 localhost locks\\n${SERVER_ADDRESS} locks.example\\n' >/etc/hosts`;
+      assert.deepEqual(await own.attempt(`modprobe -a virtio_pci virtio_net\nperl /network.pl ${address}\n${hosts}`), [0, ""]);
+    };
+    await Promise.all([bootEnd(server, client, SERVER_ADDRESS), bootEnd(client, server, CLIENT_ADDRESS)]);
+  }
+
+  /** @type {(devices?: string[]) => Promise<void>} */
+  async boot(devices = []) {
     // With `-icount`, its clock stands still while it waits for a processor. So a busy host causes no timeouts in it.
     const hardware =
       "-accel tcg -icount shift=1 -cpu qemu64,+rdrand -m 2048 -nodefaults -nic none -display none " +
       "-serial file:console -serial stdio " +
       "-drive file=disk,format=raw,if=none,id=disk,cache=unsafe -device nvme,drive=disk,serial=disk";
-    const options = [...hardware.split(" "), "-kernel", this.#kernel, "-append", KERNEL_OPTIONS];
+    const options = [...hardware.split(" "), ...devices, "-kernel", this.#kernel, "-append", KERNEL_OPTIONS];
     this.#emulator = spawn("qemu-system-x86_64", options, { cwd: this.#work, stdio: ["pipe", "pipe", "inherit"] });
     this.#lines = createInterface(this.#emulator.stdout)[Symbol.asyncIterator]();
     assert.equal(await this.#line("the boot"), "ready");
@@ -71,7 +89,7 @@ class Machine {
 
   /** Whatever the machine has not written to its disk is lost. @returns {Promise<void>} */
   async cutPower() {
-    if (this.#emulator.kill("SIGKILL")) await new Promise((ended) => this.#emulator.once("exit", ended));
+    if (this.#emulator?.kill("SIGKILL")) await new Promise((ended) => this.#emulator.once("exit", ended));
   }
 
   /** Runs a script as root, up to the first command that fails. @type {(script: string) => Promise<[number, string]>} */
