@@ -106,9 +106,11 @@
   };
 
   /** A conflict of a node with earlier ones, which continues "Node 2 ...". */
-  const conflict = (node, before, place, offsets) => {
+  const conflict = (node, before, place, offsets, metrics) => {
     const ports = ({ port }) => offsets.map((offset) => port + offset);
-    const neighbours = before.filter(({ host }) => host === node.host);
+    // Metrics for the network take their port on all of the machine's loopback addresses.
+    const sharesLoopback = (host) => metrics === "network" && isLoopback(host) && isLoopback(node.host);
+    const neighbours = before.filter(({ host }) => host === node.host || sharesLoopback(host));
     const rival = neighbours.find((other) => ports(other).some((port) => ports(node).includes(port)));
     if (rival) {
       return `and node ${rival.number} need the same port on the same machine. Use a different machine or port.`;
@@ -125,8 +127,9 @@
     return undefined;
   };
 
-  /** The nodes with the typed addresses, and the error of each, if any. */
-  const readNodes = (place, typed, hasMetrics = false, hasIpv6Names = false) => {
+  /** The nodes with the typed addresses, and the error of each, if any. `metrics` is "local", "network" or empty. */
+  const readNodes = (place, typed, metrics = "", hasIpv6Names = false) => {
+    const hasMetrics = metrics !== "";
     const texts = typed.map((text) => text.trim());
     const nodes = texts.map((text, at) => ({ number: at + 1, ...parse(text) }));
     const faults = texts.map((text) => {
@@ -140,6 +143,7 @@
         nodes.slice(0, at).filter((_, other) => !faults[other]),
         place,
         portOffsets(texts.length, hasMetrics),
+        metrics,
       );
       faults[at] = found && `Node ${node.number} ${found}`;
     });

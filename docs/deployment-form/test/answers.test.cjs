@@ -84,10 +84,16 @@ test("nodes that cannot be together are named", () => {
 });
 
 test("metrics need a port of their own", () => {
-  const fault = (...typed) => deployment.readNodes("shell", typed, true).faults.find(Boolean);
+  const fault = (...typed) => deployment.readNodes("shell", typed, "local").faults.find(Boolean);
   assert.equal(fault("a:61535"), undefined);
   assert.match(fault("a:61536"), /from 1 to 61535, because metrics .* 4000/);
   for (const rival of ["a:9225", "a:8225"]) assert.match(fault("a", rival, "b"), /Node 2 and node 1 need the same port/);
+});
+
+test("loopback addresses share the port of metrics for the network", () => {
+  const fault = (metrics) => deployment.readNodes("shell", ["127.0.0.1", "127.0.0.2", "127.0.0.3"], metrics).faults[1];
+  assert.equal(fault("local"), undefined);
+  assert.match(fault("network"), /Node 2 and node 1 need the same port/);
 });
 
 test("an identity is the one that the server makes of the same bytes", () => {

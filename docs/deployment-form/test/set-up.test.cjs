@@ -3,12 +3,12 @@
 
 const assert = require("node:assert/strict");
 const { once } = require("node:events");
-const { mkdirSync, readFileSync, readdirSync, renameSync, rmSync, writeFileSync } = require("node:fs");
+const { existsSync, mkdirSync, readFileSync, readdirSync, renameSync, rmSync, writeFileSync } = require("node:fs");
 const { createServer } = require("node:net");
 const { spawn, spawnSync } = require("node:child_process");
 const { join } = require("node:path");
 const { test } = require("node:test");
-const { deployment, results, run, standIns } = require("./handbook.cjs");
+const { DOCS, deployment, results, run, standIns } = require("./handbook.cjs");
 
 const TOKEN_FILES = { shell: "token", systemd: "token", docker: "secrets/token", compose: "secrets/token" };
 
@@ -19,8 +19,38 @@ const machine = (t) => {
   mkdirSync(own);
 
   const paste = ({ parts }) => run("sh", ["-c", parts[0].text.replaceAll("/etc/ticketing", own)], { env });
-  return { own, paste };
+  return { env, own, paste };
 };
+
+/** Pastes a text into an interactive shell, which must stay open and unchanged. Returns the text's exit code and output. */
+const pasteAtPrompt = (text, env) => {
+  const input = `${text}echo "ended with $?"\nfalse\necho still open\n`;
+  const { stdout } = spawnSync("bash", ["--norc", "-i"], { env, input, encoding: "utf8", detached: true });
+  assert.match(stdout, /still open\n$/);
+  return [Number(/^ended with (\d+)$/m.exec(stdout)[1]), stdout];
+};
+
+/** The command of "Change or start over" that puts the old certificates aside. */
+const [, PUT_ASIDE] = /`(mv [^`]*ticketing-certificates[^`]*)`/.exec(readFileSync(join(DOCS, "src/deployment.md"), "utf8")) ?? [];
+
+test("kubernetes: a new set-up never gets the certificate of an old one", (t) => {
+  const kubectl = `case "$1 $2" in
+    "create secret") [ ! -e ~/secret ] && cp -R "$6" ~/secret ;;
+    "describe secret") ls ~/secret ;;
+    "create --filename") cat >~/objects ;;
+  esac`;
+  const { env, home } = standIns(t, { kubectl });
+  const [old, next] = [1, 2].map(() => results("kubernetes", 1, undefined, true));
+  run("sh", ["-c", old.certificates.text], { env });
+
+  assert.match(pasteAtPrompt(next.certificates.text + next.parts[0].text, env)[1], /made for other secrets/);
+  rmSync(join(home, "secret"), { recursive: true });
+  assert.equal(pasteAtPrompt(next.certificates.text, env)[0], 1);
+  assert.ok(!existsSync(join(home, "secret")) && !existsSync(join(home, "objects")));
+
+  assert.equal(pasteAtPrompt(`${PUT_ASIDE}\n${next.certificates.text}${next.parts[0].text}`, env)[0], 0);
+  assert.ok(existsSync(join(home, "objects")));
+});
 
 for (const [place, file] of Object.entries(TOKEN_FILES)) {
   test(`${place}: no text replaces a token that is in use`, (t) => {
@@ -33,6 +63,23 @@ for (const [place, file] of Object.entries(TOKEN_FILES)) {
     assert.throws(() => paste(results(place, 1)), /already set up/);
     assert.throws(() => paste(deployment.places[place]({ ...first.plan, hasLongHolds: true })), /already set up/);
     assert.equal(readFileSync(join(own, file), "utf8"), "rotated");
+  });
+
+  test(`${place}: a new set-up never gets the certificate of an old one`, (t) => {
+    const { env, own } = machine(t);
+    // The containers' script calls `install` without a group.
+    if (file !== "token") rmSync(join(env.HOME, "bin/install"));
+    const [old, next] = [1, 2].map(() => results(place, 1, ["locks.example"], true));
+    const text = (next.certificates.text + next.parts[0].text).replaceAll("/etc/ticketing", own);
+    const installed = join(own, file.replace("token", "cert.pem"));
+    run("sh", ["-c", old.certificates.text], { env });
+
+    const [code, output] = pasteAtPrompt(text, env);
+    assert.ok(code === 1 && !existsSync(installed) && !existsSync(join(own, file)), output);
+    assert.match(output, /made for other secrets/);
+
+    assert.equal(pasteAtPrompt(`${PUT_ASIDE}\n${text}`, env)[0], 0);
+    assert.deepEqual(readFileSync(installed), readFileSync(join(env.HOME, "ticketing-certificates/slot-0/cert.pem")));
   });
 
   test(`${place}: only a single server has \`init\`, and no other text lets it start on an empty directory`, () => {
