@@ -1,5 +1,6 @@
 //! Transfers between accounts. Each transfer locks both accounts in one request, so transfers in
-//! opposite directions cannot deadlock.
+//! opposite directions cannot deadlock. The balances are in memory; a database must also check the
+//! fencing token, as in the handbook's "Pay out money".
 //!
 //! `cargo run --example transfer -- 127.0.0.1:5225`
 
