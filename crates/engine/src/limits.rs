@@ -116,7 +116,7 @@ pub const BOOTSTRAP_ROUND_TIME_MAX: Duration = Duration::from_secs(2);
 /// A new epoch starts its fencing tokens at least this far above the highest token floor in the
 /// recovery permits, even if the clocks were set back. At a million locks per second, an epoch
 /// would take four years to use this many.
-pub const LIFE_TOKEN_COUNT_MAX: u64 = 1 << 47;
+pub const EPOCH_TOKEN_COUNT_MAX: u64 = 1 << 47;
 /// If a single server loses its log, it continues this far above the newest fencing token that it
 /// can still read. The clock catches up in 262 s, before the wait for old leases is over.
 pub const LOST_LOG_TOKEN_COUNT: u64 = 1 << 38;

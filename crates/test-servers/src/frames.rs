@@ -2,7 +2,7 @@
 
 use ticketing_wire_codec::limits::REQUEST_SIZE_BYTES_MAX;
 use ticketing_wire_codec::{
-    ClientName, RequestId, Restart, Token, encode_acquire, encode_acquire_set, encode_release,
+    ClientName, Renewal, RequestId, Token, encode_acquire, encode_acquire_set, encode_release,
     encode_release_set,
 };
 
@@ -25,7 +25,7 @@ pub fn release(request: u64, token: Token, key: &str) -> Vec<u8> {
 
 /// Renews a lease.
 pub fn renewal(request: u64, token: Token, key: &str) -> Vec<u8> {
-    let renewal = Restart { request_id: id(request), token, key: key.as_bytes() };
+    let renewal = Renewal { request_id: id(request), token, key: key.as_bytes() };
     renewal.encode(&mut [0; REQUEST_SIZE_BYTES_MAX]).expect("valid").to_vec()
 }
 

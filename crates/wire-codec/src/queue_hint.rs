@@ -16,7 +16,7 @@ const MARK: u8 = b' ';
 /// a retry keeps its place in the queue. Both times are microseconds on one monotonic clock of the
 /// client, with any origin.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Note {
+pub struct QueueHint {
     /// The request id of the hint itself. The acquire that it applies to has the next id.
     pub request_id: RequestId,
     /// When the acquire was first sent.
@@ -25,7 +25,7 @@ pub struct Note {
     pub now_microseconds: u64,
 }
 
-impl Note {
+impl QueueHint {
     /// Size of the frame, including its header.
     pub const SIZE_BYTES: usize = 28;
 
@@ -56,7 +56,7 @@ impl Note {
 }
 
 fn head() -> [u8; HEAD_SIZE_BYTES] {
-    let body_size = Note::SIZE_BYTES - HEAD_SIZE_BYTES;
+    let body_size = QueueHint::SIZE_BYTES - HEAD_SIZE_BYTES;
     Head { opcode: RequestKind::Release.opcode(), body_size }.encode()
 }
 
@@ -68,14 +68,14 @@ mod tests {
 
     #[test]
     fn no_other_frame_is_a_hint() {
-        assert!(Note::decode(FRAME).is_some());
+        assert!(QueueHint::decode(FRAME).is_some());
         // The opcode, the length, the request id, the first time and the mark.
         for (place, wrong) in [(0, b'A'), (0, b'G'), (2, 0x18), (10, 0), (18, 0), (19, b'\n')] {
             let mut frame = FRAME.to_vec();
             frame[place] = wrong;
-            assert_eq!(Note::decode(&frame), None, "{wrong} at {place}");
+            assert_eq!(QueueHint::decode(&frame), None, "{wrong} at {place}");
         }
-        assert!((0..FRAME.len()).all(|size| Note::decode(&FRAME[..size]).is_none()));
-        assert_eq!(Note::decode(&[FRAME, b"0"].concat()), None);
+        assert!((0..FRAME.len()).all(|size| QueueHint::decode(&FRAME[..size]).is_none()));
+        assert_eq!(QueueHint::decode(&[FRAME, b"0"].concat()), None);
     }
 }

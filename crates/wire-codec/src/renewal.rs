@@ -16,7 +16,7 @@ const MARKER: [u8; 3] = [2, 1, b' '];
 
 /// A request to renew a grant's lease.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Restart<'a> {
+pub struct Renewal<'a> {
     /// The request id, which the server repeats in its reply.
     pub request_id: RequestId,
     /// The grant's token.
@@ -25,7 +25,7 @@ pub struct Restart<'a> {
     pub key: &'a [u8],
 }
 
-impl<'a> Restart<'a> {
+impl<'a> Renewal<'a> {
     /// Reads one whole request frame as a renewal. `None` if it is any other request, or has an
     /// invalid value.
     pub fn decode(frame: &'a [u8]) -> Option<Self> {
@@ -67,15 +67,15 @@ mod tests {
     #[test]
     fn no_other_frame_is_a_renewal() {
         let mut buffer = [0; REQUEST_SIZE_BYTES_MAX];
-        assert_eq!(Restart::decode(FRAME).expect("a renewal").encode(&mut buffer), Ok(FRAME));
+        assert_eq!(Renewal::decode(FRAME).expect("a renewal").encode(&mut buffer), Ok(FRAME));
         // The opcode, the length, the request id, the token, the count, the marker and the key.
         let changes = [(0, b'S'), (2, 0x14), (10, 0), (18, 0), (19, 3), (20, 2), (21, b'\n')];
         for (place, wrong) in changes.into_iter().chain([(22, 0), (22, 2), (23, b' '), (23, 255)]) {
             let mut frame = FRAME.to_vec();
             frame[place] = wrong;
-            assert_eq!(Restart::decode(&frame), None, "{wrong} at {place}");
+            assert_eq!(Renewal::decode(&frame), None, "{wrong} at {place}");
         }
-        assert!((0..FRAME.len()).all(|size| Restart::decode(&FRAME[..size]).is_none()));
-        assert_eq!(Restart::decode(&[FRAME, b"0"].concat()), None);
+        assert!((0..FRAME.len()).all(|size| Renewal::decode(&FRAME[..size]).is_none()));
+        assert_eq!(Renewal::decode(&[FRAME, b"0"].concat()), None);
     }
 }

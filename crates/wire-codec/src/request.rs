@@ -19,7 +19,7 @@ pub struct RequestFrame<'a> {
     /// The kind of request.
     pub kind: RequestKind,
     /// The validated operation, or the error code for its first invalid value. A renewal yields
-    /// `BadKey` here, and has to be decoded as a [`Restart`](crate::Restart).
+    /// `BadKey` here, and has to be decoded as a [`Renewal`](crate::Renewal).
     pub operation: Result<Operation<'a>, ErrorCode>,
 }
 

@@ -8,7 +8,7 @@ use std::io::{self, Error, Write};
 use std::num::NonZeroU64;
 use std::time::Instant;
 use ticketing_test_servers::{Client, frames};
-use ticketing_wire_codec::{ErrorCode, Note, Reply};
+use ticketing_wire_codec::{ErrorCode, QueueHint, Reply};
 
 pub(crate) const WAITER_COUNT: u64 = 8;
 /// Longer than any round.
@@ -44,7 +44,7 @@ impl Line {
         for place in (1..=WAITER_COUNT).rev() {
             let request_id = frames::id(request_id(place) - 1);
             let first_microseconds = NonZeroU64::new(place).expect("places begin at 1");
-            bytes.extend(Note { request_id, first_microseconds, now_microseconds }.encode());
+            bytes.extend(QueueHint { request_id, first_microseconds, now_microseconds }.encode());
             bytes.extend(wait(place, key));
         }
         enqueue(&mut connection, key, bytes).map_err(|error| format!("{key}: {error}"))?;

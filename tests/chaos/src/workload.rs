@@ -49,7 +49,7 @@ struct Observations {
 }
 
 impl Observations {
-    fn note_grant(&mut self, busy_key: Option<usize>) {
+    fn record_grant(&mut self, busy_key: Option<usize>) {
         let at = now();
         self.grants.push(at);
         if let Some(key) = busy_key {
@@ -245,7 +245,7 @@ fn work(cluster: &Caller, shared: &Shared, worker: usize, hold: Duration) {
                 let from = now();
                 let valid_before = sent + Duration::from_secs(LEASE_SECONDS.into());
                 shared.leader.store(slot as u8, Ordering::Relaxed);
-                record(shared, |seen| seen.note_grant(busy));
+                record(shared, |seen| seen.record_grant(busy));
                 sleep(hold);
                 let until = now().min(valid_before);
                 if from < until {

@@ -249,7 +249,7 @@ pub(super) const OF_CLUSTER: &[Mutant] = &[
         name: "next-epoch-takes-tokens-from-the-clock",
         package: ENGINE,
         file: "cluster/membership/bootstrap.rs",
-        right: "floor.saturating_add(LIFE_TOKEN_COUNT_MAX)",
+        right: "floor.saturating_add(EPOCH_TOKEN_COUNT_MAX)",
         wrong: "0",
     },
     Mutant {

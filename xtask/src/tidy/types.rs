@@ -5,8 +5,8 @@ use super::Source;
 use super::imports::Modules;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// `Engine` has this many, two of them for clusters and for former names.
-const FILE_COUNT_MAX: usize = 7;
+/// `Engine` has this many, one of them for clusters.
+const FILE_COUNT_MAX: usize = 6;
 
 pub(super) fn check(sources: &[Source]) -> Vec<String> {
     let mut files = BTreeMap::<_, BTreeSet<_>>::new();

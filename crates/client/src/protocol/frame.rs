@@ -4,7 +4,7 @@ use crate::config::keys::Keys;
 use crate::protocol::call::Operation;
 use ticketing_wire_codec::limits::REQUEST_SIZE_BYTES_MAX;
 use ticketing_wire_codec::{
-    RequestId, Restart, encode_acquire, encode_acquire_set, encode_release, encode_release_set,
+    Renewal, RequestId, encode_acquire, encode_acquire_set, encode_release, encode_release_set,
 };
 
 /// Memory for one encoded request.
@@ -37,7 +37,7 @@ pub(crate) fn encode<'a>(
         }
         (Operation::Renew { token, .. }, _) => {
             let key = keys.bytes().next().expect("a grant has a key");
-            Restart { request_id, token: *token, key }.encode(buffer)
+            Renewal { request_id, token: *token, key }.encode(buffer)
         }
     };
     frame.expect("keys and lease were checked before")

@@ -1,9 +1,9 @@
-//! Queue position hints (`Note` frames), which let a resent acquire keep its place in the queue.
+//! Queue position hints, which let a resent acquire keep its place in the queue.
 
 use crate::time::clock::{self, Instant};
 use std::num::NonZeroU64;
 use std::sync::atomic::{AtomicU64, Ordering};
-use ticketing_wire_codec::{Note, RequestId};
+use ticketing_wire_codec::{QueueHint, RequestId};
 
 /// Provides the timestamps for queue position hints, in microseconds since the broker started.
 pub(crate) struct HintClock {
@@ -34,11 +34,11 @@ impl HintClock {
         request_id: RequestId,
         first: NonZeroU64,
         now: Instant,
-    ) -> [u8; Note::SIZE_BYTES] {
+    ) -> [u8; QueueHint::SIZE_BYTES] {
         // `Self::first` breaks ties by adding 1 µs, so its timestamps can be ahead of the clock.
         // The hint's current time must not be earlier than they are.
         let now = self.microseconds(now).max(self.first_last.load(Ordering::Relaxed));
-        Note { request_id, first_microseconds: first, now_microseconds: now }.encode()
+        QueueHint { request_id, first_microseconds: first, now_microseconds: now }.encode()
     }
 
     fn microseconds(&self, now: Instant) -> u64 {

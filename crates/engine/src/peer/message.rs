@@ -217,7 +217,7 @@ pub struct FreshStatus {
     pub(crate) may_begin_again: bool,
     /// The token floor of the process's recovery permit, while that is valid. Never 0. A forced
     /// recovery assumes that no token of the last epoch exceeds it by more than
-    /// [`crate::limits::LIFE_TOKEN_COUNT_MAX`].
+    /// [`crate::limits::EPOCH_TOKEN_COUNT_MAX`].
     pub(crate) permit_token_floor: Option<u64>,
     /// The minimum that the process requires for [`EpochStart::foreign_lease_seconds`].
     pub(crate) foreign_lease_seconds: u8,

@@ -3,7 +3,7 @@
 
 use ticketing_lock_core::{Owner, SessionId};
 use ticketing_wire_codec::{
-    ClientName, ErrorCode, Keys, Note, Operation, RequestFrame, RequestKind, Restart, Token,
+    ClientName, ErrorCode, Keys, Operation, QueueHint, Renewal, RequestFrame, RequestKind, Token,
     Withdrawal,
 };
 
@@ -23,7 +23,7 @@ pub(super) enum Message<'a> {
         key: &'a [u8],
     },
     /// A queue position hint, which lets the next acquire keep its position when it is resent.
-    QueueHint(Note),
+    QueueHint(QueueHint),
     /// What the client calls itself.
     Name(&'a str),
     /// A request with an invalid value.
@@ -66,9 +66,9 @@ impl<'a> Message<'a> {
     /// Recognises the extensions that are marked by a key which no lock can have.
     #[cold]
     fn with_invalid_key(bytes: &'a [u8]) -> Option<Self> {
-        Restart::decode(bytes)
-            .map(|Restart { token, key, .. }| Self::Renewal { token, key })
-            .or_else(|| Note::decode(bytes).map(Self::QueueHint))
+        Renewal::decode(bytes)
+            .map(|Renewal { token, key, .. }| Self::Renewal { token, key })
+            .or_else(|| QueueHint::decode(bytes).map(Self::QueueHint))
             .or_else(|| Some(Self::Name(ClientName::decode(bytes)?.name)))
     }
 }
@@ -142,8 +142,11 @@ mod tests {
         let expected = Message::Invalid(RequestKind::ReleaseSet, ErrorCode::BadKey);
         assert_eq!(classify(&renewal), expected);
 
-        let hint =
-            Note { request_id: id(1), first_microseconds: NonZeroU64::MIN, now_microseconds: 2 };
+        let hint = QueueHint {
+            request_id: id(1),
+            first_microseconds: NonZeroU64::MIN,
+            now_microseconds: 2,
+        };
         assert_eq!(classify(&hint.encode()), Message::QueueHint(hint));
 
         let mut buffer = [0; REQUEST_SIZE_BYTES_MAX];

@@ -6,7 +6,6 @@
 
 pub mod access;
 pub mod command;
-mod former;
 mod intake;
 mod load_shedding;
 pub(crate) mod locks;

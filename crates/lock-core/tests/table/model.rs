@@ -287,7 +287,7 @@ impl Harness {
     }
 
     /// In a copy, everything is due again, and long holds with one deadline are in token order.
-    fn note_copy(&mut self) {
+    fn record_copy(&mut self) {
         for request in &mut self.model.requests {
             (request.is_polled, request.renewal_number) = (false, 0);
         }
@@ -364,7 +364,7 @@ impl Harness {
         let load = |piece: &[u8]| piece.chunks(piece_size).try_for_each(|part| loader.push(part));
         self.single.save(now, load).expect("valid");
         self.single = loader.finish().expect("valid");
-        self.note_copy();
+        self.record_copy();
     }
 
     fn restore(&mut self) {

@@ -11,7 +11,7 @@ use std::time::Duration;
 use ticketing_auth::{ClientToken, SINGLE_FINGERPRINT};
 use ticketing_wire_codec::limits::{NONCE_SIZE_BYTES, PROOF_SIZE_BYTES};
 use ticketing_wire_codec::{
-    ClientName, ErrorCode, Hello, Keys, Mode, Operation, Reply, RequestId, RequestKind, Restart,
+    ClientName, ErrorCode, Hello, Keys, Mode, Operation, Renewal, Reply, RequestId, RequestKind,
     Slot, Step, Token, VERDICT_ACCEPTED, VERDICT_REFUSED, Withdrawal, decode_request,
     proof_message,
 };
@@ -43,7 +43,7 @@ pub struct QueueHint {
 
 impl Request {
     /// A renewal looks like the release of a set whose first key is a space.
-    fn of_renewal(renewal: Restart<'_>) -> Self {
+    fn of_renewal(renewal: Renewal<'_>) -> Self {
         let keys = vec![" ".to_owned(), String::from_utf8_lossy(renewal.key).into_owned()];
         let (id, token) = (renewal.request_id, Some(renewal.token.get()));
         Self { id, kind: RequestKind::ReleaseSet, keys, terms: None, token, hint: None }
@@ -85,7 +85,7 @@ pub struct Peer<S> {
     pub client_name: Option<String>,
     input: Vec<u8>,
     /// The hint for the next request.
-    hint: Option<ticketing_wire_codec::Note>,
+    hint: Option<ticketing_wire_codec::QueueHint>,
     /// The answer to hints.
     pub hint_answer: fn(RequestId) -> Reply,
 }
@@ -163,13 +163,14 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Peer<S> {
                         self.reply(Reply::Refused { request_id, code: ErrorCode::BadKey }).await;
                         continue;
                     }
-                    if let Some(hint) = ticketing_wire_codec::Note::decode(&self.input[..size]) {
+                    if let Some(hint) = ticketing_wire_codec::QueueHint::decode(&self.input[..size])
+                    {
                         self.hint = Some(hint);
                         self.input.drain(..size);
                         self.reply((self.hint_answer)(hint.request_id)).await;
                         continue;
                     }
-                    if let Some(renewal) = Restart::decode(&self.input[..size]) {
+                    if let Some(renewal) = Renewal::decode(&self.input[..size]) {
                         let request = Request::of_renewal(renewal);
                         self.input.drain(..size);
                         return Some(request);

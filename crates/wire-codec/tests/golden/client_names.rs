@@ -2,7 +2,9 @@
 
 use crate::load::{cases, cases_in, unhex};
 use ticketing_wire_codec::limits::{CLIENT_NAME_SIZE_BYTES_MAX, REQUEST_SIZE_BYTES_MAX};
-use ticketing_wire_codec::{ClientName, ErrorCode, Note, Reply, RequestId, Step, decode_request};
+use ticketing_wire_codec::{
+    ClientName, ErrorCode, QueueHint, Reply, RequestId, Step, decode_request,
+};
 
 #[test]
 fn a_name_has_its_bytes_and_is_refused_as_a_release() {
@@ -12,7 +14,7 @@ fn a_name_has_its_bytes_and_is_refused_as_a_release() {
             request_id: RequestId::new(case.number("request_id")).expect("not 0"),
             name: str::from_utf8(&text).expect("UTF-8"),
         };
-        assert_eq!((ClientName::decode(&bytes), Note::decode(&bytes)), (Some(name), None));
+        assert_eq!((ClientName::decode(&bytes), QueueHint::decode(&bytes)), (Some(name), None));
         assert_eq!(name.encode(&mut [0; REQUEST_SIZE_BYTES_MAX]), Ok(&bytes[..]));
         let Ok(Step::Complete { value, .. }) = decode_request(&bytes) else {
             panic!("{}: not a whole frame", case.id);

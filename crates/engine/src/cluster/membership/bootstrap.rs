@@ -25,7 +25,7 @@ mod reasons;
 use super::slot_history::{BootstrapSettings, Permit, Promise, SlotHistory};
 use crate::cluster::log::old_leases::lease_seconds_for;
 use crate::limits::{
-    BOOTSTRAP_ROUND_TIME_MAX, JOIN_REQUEST_PAUSE, LIFE_TOKEN_COUNT_MAX, PEER_STATUS_TIME_MAX,
+    BOOTSTRAP_ROUND_TIME_MAX, EPOCH_TOKEN_COUNT_MAX, JOIN_REQUEST_PAUSE, PEER_STATUS_TIME_MAX,
     STATUS_PAUSE,
 };
 use crate::marks::mark;
@@ -589,7 +589,7 @@ impl Bootstrap {
         }
 
         mark!(LaterEpochProposed);
-        let token_floor = floor.saturating_add(LIFE_TOKEN_COUNT_MAX).max(clock_floor);
+        let token_floor = floor.saturating_add(EPOCH_TOKEN_COUNT_MAX).max(clock_floor);
         Some(EpochStart {
             token_floor,
             old_lease_seconds: LEASE_SECONDS_MAX,

@@ -62,7 +62,7 @@ pub(crate) struct SlotHistory {
 /// The permission to count towards the majority that bootstraps a further epoch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct Permit {
-    /// No granted token is more than [`crate::limits::LIFE_TOKEN_COUNT_MAX`] above this floor.
+    /// No granted token is more than [`crate::limits::EPOCH_TOKEN_COUNT_MAX`] above this floor.
     /// Never 0.
     pub(crate) token_floor: u64,
     /// When the permit expires, as a Unix time.

@@ -4,7 +4,7 @@
 use crate::limits::{HINT_OFFSET_KEEP_TIME, QUEUE_CLOCK_ORIGIN_MICROSECONDS};
 use std::num::NonZeroU64;
 use ticketing_lock_core::Instant;
-use ticketing_wire_codec::{Note, RequestId};
+use ticketing_wire_codec::{QueueHint, RequestId};
 
 const MICROSECOND_NANOSECONDS: u64 = 1_000;
 
@@ -40,7 +40,7 @@ pub(crate) struct QueueHints {
 }
 
 impl QueueHints {
-    pub(crate) fn add(&mut self, hint: Note, clock: &mut QueueClock, now: Instant) {
+    pub(crate) fn add(&mut self, hint: QueueHint, clock: &mut QueueClock, now: Instant) {
         self.request_id = RequestId::new(hint.request_id.get().wrapping_add(1));
         self.first = hint.first_microseconds.get();
         if now >= self.kept_until {

@@ -63,8 +63,7 @@ pub struct Counters {
     /// Renewals that matched no current grant.
     #[doc(hidden)]
     pub not_renewed: u64,
-    /// Renewals refused because long holds are disabled, or the cluster's protocol version is too
-    /// old.
+    /// Renewals refused because long holds are disabled.
     #[doc(hidden)]
     pub renewals_refused: u64,
     /// Requests that this server could not serve, by kind of request.

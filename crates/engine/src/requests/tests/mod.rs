@@ -19,7 +19,7 @@ use super::*;
 use crate::limits::{IN_FLIGHT_COUNT_DEFAULT, WAITERS_PER_KEY_DEFAULT};
 use ticketing_wire_codec::limits::REQUEST_SIZE_BYTES_MAX;
 use ticketing_wire_codec::{
-    Reply, ReplyRules, RequestId, Restart, Step, Token, decode_reply, encode_acquire,
+    Renewal, Reply, ReplyRules, RequestId, Step, Token, decode_reply, encode_acquire,
     encode_acquire_set, encode_release, encode_release_set,
 };
 
@@ -130,7 +130,7 @@ pub(super) fn release(request: u64, held: Token, key: &str) -> Vec<u8> {
 }
 
 pub(crate) fn renew(request: u64, held: Token, key: &str) -> Vec<u8> {
-    let renewal = Restart { request_id: id(request), token: held, key: key.as_bytes() };
+    let renewal = Renewal { request_id: id(request), token: held, key: key.as_bytes() };
     renewal.encode(&mut [0; REQUEST_SIZE_BYTES_MAX]).expect("valid").to_vec()
 }
 

@@ -2,7 +2,7 @@
 
 use super::*;
 use ticketing_lock_core::QueuePlace;
-use ticketing_wire_codec::{ErrorCode, Note};
+use ticketing_wire_codec::{ErrorCode, QueueHint};
 
 const MILLISECOND: u64 = SECOND / 1_000;
 
@@ -13,7 +13,7 @@ fn hint(request: u64, first: u64, now: u64) -> Vec<u8> {
 
 fn exact_hint(request: u64, first: u64, now_microseconds: u64) -> Vec<u8> {
     let first_microseconds = first.try_into().expect("not 0");
-    Note { request_id: id(request), first_microseconds, now_microseconds }.encode().to_vec()
+    QueueHint { request_id: id(request), first_microseconds, now_microseconds }.encode().to_vec()
 }
 
 fn refused(request: u64, code: ErrorCode) -> Reply {

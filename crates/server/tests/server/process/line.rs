@@ -2,7 +2,7 @@
 
 use super::rig::Server;
 use crate::support::{Client, acquire, id, release};
-use ticketing_wire_codec::{ErrorCode, Note, Reply, Token};
+use ticketing_wire_codec::{ErrorCode, QueueHint, Reply, Token};
 
 /// Far more than the delay of a hint on a busy machine.
 const GAP_MICROSECONDS: u64 = 60_000_000;
@@ -12,7 +12,8 @@ fn queue(server: &Server, times: Option<(u64, u64)>) -> Client {
     let mut client = Client::open(server.address());
     if let Some((first, now_microseconds)) = times {
         let first_microseconds = first.try_into().expect("not 0");
-        client.send(&Note { request_id: id(1), first_microseconds, now_microseconds }.encode());
+        client
+            .send(&QueueHint { request_id: id(1), first_microseconds, now_microseconds }.encode());
         assert_eq!(client.receive(), Reply::Refused { request_id: id(1), code: ErrorCode::BadKey });
     }
     // The answer to the second request shows that the first one waits.

@@ -11,7 +11,7 @@ use crate::cluster::simulation::world::call::{describe_request, names};
 use crate::peer::ids::Incarnation;
 use std::collections::BTreeMap;
 use ticketing_lock_core::{Instant, LockTable, Owner, QueuePlace, SessionId};
-use ticketing_wire_codec::{Note, Step, decode_request};
+use ticketing_wire_codec::{QueueHint, Step, decode_request};
 
 /// Hints of a connection that follow each other within this time may count with the same delay.
 const CHAIN_MICROSECONDS: i64 = 1_000_000;
@@ -80,7 +80,7 @@ impl Places {
         let connection = self.connections.entry(session).or_default();
         let (now, mut rest, mut first, mut least) = (before.microseconds, bytes, None, 0);
         while let Ok(Step::Complete { value, size }) = decode_request(rest) {
-            if let Some(hint) = Note::decode(&rest[..size]) {
+            if let Some(hint) = QueueHint::decode(&rest[..size]) {
                 if !before.is_stalled && now >= connection.chain_until {
                     connection.offsets = None;
                 }

@@ -6,7 +6,7 @@ use ticketing_lock_core::Owner;
 use ticketing_test_models::network::Random;
 use ticketing_wire_codec::limits::REQUEST_SIZE_BYTES_MAX;
 use ticketing_wire_codec::{
-    Note, RequestId, Token, Withdrawal, encode_acquire, encode_acquire_set, encode_release,
+    QueueHint, RequestId, Token, Withdrawal, encode_acquire, encode_acquire_set, encode_release,
 };
 
 /// Longest requested wait, in seconds.
@@ -51,7 +51,7 @@ impl Call {
 pub(crate) fn hint(id: u64, first: u64, now: u64) -> Vec<u8> {
     let request_id = RequestId::new(id).expect("from 1");
     let first_microseconds = (first + 1).try_into().expect("not 0");
-    Note { request_id, first_microseconds, now_microseconds: now + 1 }.encode().to_vec()
+    QueueHint { request_id, first_microseconds, now_microseconds: now + 1 }.encode().to_vec()
 }
 
 /// The names of the keys, in ascending order as a key set requires.
