@@ -32,7 +32,7 @@ pub const UNREAD_REPLY_TIME_MAX: Duration = Duration::from_secs(10);
 /// While memory is low, it stops as soon as any bytes are waiting.
 pub const UNWRITTEN_SIZE_BYTES_MAX: usize = 16 * 1024;
 /// Maximum number of empty buffers kept for reuse by sessions.
-pub const POOLED_BUFFER_COUNT_MAX: usize = 128;
+pub(crate) const POOLED_BUFFER_COUNT_MAX: usize = 128;
 /// Largest buffer that is kept for reuse. Larger buffers are freed.
 pub const POOLED_BUFFER_SIZE_BYTES_MAX: usize = 8 * 1024;
 /// Maximum number of expired deadlines to handle before releasing the engine's mutex. The deadlines
@@ -40,18 +40,18 @@ pub const POOLED_BUFFER_SIZE_BYTES_MAX: usize = 8 * 1024;
 pub const DUE_COUNT_PER_TURN_MAX: usize = 512;
 /// Maximum number of a closed connection's waiters that a non-durable single server dequeues in one
 /// step. This takes 2 ms if they all wait for key sets of the maximum size.
-pub const LEAVING_COUNT_PER_TURN_MAX: usize = 512;
+pub(crate) const LEAVING_COUNT_PER_TURN_MAX: usize = 512;
 
 /// Initial value of the clock that orders waiters, about 12 days. Starting above 0 leaves space for
 /// the enqueue times of requests that were first sent before the server started.
-pub const QUEUE_CLOCK_ORIGIN_MICROSECONDS: u64 = 1 << 40;
+pub(crate) const QUEUE_CLOCK_ORIGIN_MICROSECONDS: u64 = 1 << 40;
 /// How long a connection keeps its offset to the client's clock fixed after an acquire with a queue
 /// position hint. See "Keep a place in line" in the client protocol.
-pub const HINT_OFFSET_KEEP_TIME: Duration = Duration::from_secs(1);
+pub(crate) const HINT_OFFSET_KEEP_TIME: Duration = Duration::from_secs(1);
 
 /// Minimum time between two rounds of closing connections to free memory, so that the connections
 /// of the previous round have time to release theirs.
-pub const RELIEF_PAUSE: Duration = Duration::from_millis(10);
+pub(crate) const RELIEF_PAUSE: Duration = Duration::from_millis(10);
 
 /// Fencing tokens per millisecond of wall-clock time. No server grants locks that fast, so a token
 /// sequence that is seeded from the clock never overtakes the clock.
@@ -65,12 +65,12 @@ pub const TOKEN_BLOCK_SIZE: u64 = 64 * TOKENS_PER_MILLISECOND;
 pub const TOKEN_MARGIN: u64 = 4 * TOKENS_PER_MILLISECOND;
 /// How long a lease length still counts as in use after it could last have been granted. The state
 /// directory records the longest lease in use, so this limits how often it is rewritten.
-pub const LEASE_MEMORY_TIME: Duration = Duration::from_secs(60);
+pub(crate) const LEASE_MEMORY_TIME: Duration = Duration::from_secs(60);
 /// How often the server checks whether it can lower the lease limit in its state directory.
-pub const LEASE_REVIEW_PAUSE: Duration = Duration::from_secs(5);
+pub(crate) const LEASE_REVIEW_PAUSE: Duration = Duration::from_secs(5);
 /// Maximum number of log entries in flight. Requests that arrive in the meantime are batched into
 /// the next one.
-pub const ENTRIES_IN_FLIGHT_MAX: usize = 8;
+pub(crate) const ENTRIES_IN_FLIGHT_MAX: usize = 8;
 /// Number of in-flight log entries that may be full batches and be sent back to back. Additional
 /// entries must fit into the same total size, and are spread over the duration of a commit.
 pub(crate) const BATCHES_IN_FLIGHT_MAX: usize = 2;
@@ -78,59 +78,59 @@ pub(crate) const BATCHES_IN_FLIGHT_MAX: usize = 2;
 /// trips, larger entries help more than frequent ones.
 pub(crate) const ENTRY_PAUSE_MIN: Duration = Duration::from_millis(1);
 /// Pending operations are split into log entries of about this size.
-pub const BATCH_SIZE_BYTES: usize = 256 * 1024;
+pub(crate) const BATCH_SIZE_BYTES: usize = 256 * 1024;
 /// The node stops reading from clients while this many bytes of operations are pending.
-pub const PENDING_SIZE_BYTES_MAX: usize = 1024 * 1024;
+pub(crate) const PENDING_SIZE_BYTES_MAX: usize = 1024 * 1024;
 /// Number of log entries between two checksums that the nodes compare.
-pub const CHECKSUM_EVERY_ENTRIES: u64 = 256;
+pub(crate) const CHECKSUM_EVERY_ENTRIES: u64 = 256;
 /// Maximum number of orphans (requests that may hold a lock but have no client) that a node tracks.
 /// This is more than a leader can have in flight when it is deposed.
-pub const ORPHAN_COUNT_MAX: usize = 65_536;
+pub(crate) const ORPHAN_COUNT_MAX: usize = 65_536;
 /// How long a leader or a voter must be missing before a node's status reports the problem. A
 /// normal election finishes sooner.
-pub const LEADERLESS_TIME_MAX: Duration = Duration::from_secs(3);
+pub(crate) const LEADERLESS_TIME_MAX: Duration = Duration::from_secs(3);
 /// The memory that a cluster budgets for one more key, allowing for the longest name and for the
 /// growth of the data structures.
-pub const KEY_MEMORY_SIZE_BYTES: usize = 400;
+pub(crate) const KEY_MEMORY_SIZE_BYTES: usize = 400;
 /// A cluster ignores its free memory until the lock table reaches this size, counted in storage
 /// nodes (at least one per key). Connections and the log also use memory, so even a member without
 /// locks may report none free.
-pub const KEY_COUNT_ALWAYS: usize = 256;
+pub(crate) const KEY_COUNT_ALWAYS: usize = 256;
 /// Memory reserved for building a snapshot, per storage node in use in the lock table.
-pub const RECORD_MEMORY_SIZE_BYTES: usize = 128;
+pub(crate) const RECORD_MEMORY_SIZE_BYTES: usize = 128;
 /// Interval at which a member reports to the others.
 pub const REPORT_PAUSE: Duration = Duration::from_millis(500);
 /// Number of the lock table's storage slots that a snapshot scans per tick, so that the node keeps
 /// serving in between. A million slots take 0.6 s.
-pub const SNAPSHOT_SLICE_NODE_COUNT: u32 = 16_384;
+pub(crate) const SNAPSHOT_SLICE_NODE_COUNT: u32 = 16_384;
 /// Interval at which a process that is not a member sends its status to all other slots.
-pub const STATUS_PAUSE: Duration = Duration::from_millis(100);
+pub(crate) const STATUS_PAUSE: Duration = Duration::from_millis(100);
 /// A drain only counts as complete if every other node confirmed it less than this long ago.
 pub(crate) const DRAIN_REPORT_TIME_MAX: Duration = Duration::from_secs(2);
 /// How long a request to begin or cancel a drain waits for a leader and a majority.
 pub const DRAIN_REQUEST_TIME_MAX: Duration = Duration::from_secs(10);
 /// A received status is valid for this long.
-pub const PEER_STATUS_TIME_MAX: Duration = Duration::from_secs(1);
+pub(crate) const PEER_STATUS_TIME_MAX: Duration = Duration::from_secs(1);
 /// Time limit for one round of bootstrapping a cluster.
-pub const BOOTSTRAP_ROUND_TIME_MAX: Duration = Duration::from_secs(2);
+pub(crate) const BOOTSTRAP_ROUND_TIME_MAX: Duration = Duration::from_secs(2);
 /// A new epoch starts its fencing tokens at least this far above the highest token floor in the
 /// recovery permits, even if the clocks were set back. At a million locks per second, an epoch
 /// would take four years to use this many.
-pub const EPOCH_TOKEN_COUNT_MAX: u64 = 1 << 47;
+pub(crate) const EPOCH_TOKEN_COUNT_MAX: u64 = 1 << 47;
 /// If a single server loses its log, it continues this far above the newest fencing token that it
 /// can still read. The clock catches up in 262 s, before the wait for old leases is over.
 pub const LOST_LOG_TOKEN_COUNT: u64 = 1 << 38;
 /// Interval at which a process that is not a member asks for admission.
-pub const JOIN_REQUEST_PAUSE: Duration = Duration::from_millis(50);
+pub(crate) const JOIN_REQUEST_PAUSE: Duration = Duration::from_millis(50);
 /// The smallest log file size at which a node writes a snapshot to limit how much it has to replay
 /// at startup. See also [`LOG_SIZE_PER_STORED_SNAPSHOT`].
-pub const LOG_FILE_SIZE_BYTES: u64 = 16 << 20;
+pub(crate) const LOG_FILE_SIZE_BYTES: u64 = 16 << 20;
 /// A routine snapshot waits until the log file is this many times as large as the last snapshot.
 /// This limits snapshots to about a third of what a node writes.
-pub const LOG_SIZE_PER_STORED_SNAPSHOT: u64 = 2;
+pub(crate) const LOG_SIZE_PER_STORED_SNAPSHOT: u64 = 2;
 /// A snapshot is written and synced in pieces of this size, so that log records can be written in
 /// between.
-pub const SNAPSHOT_PIECE_SIZE_BYTES: usize = 1 << 20;
+pub(crate) const SNAPSHOT_PIECE_SIZE_BYTES: usize = 1 << 20;
 /// A write to the state directory that takes longer than this is reported as a failure. A single
 /// server then refuses new requests that would have to wait for the disk.
 pub const DISK_TIME_MAX: Duration = Duration::from_secs(1);
@@ -141,13 +141,13 @@ pub const DISK_RETRY_PAUSE: Duration = Duration::from_secs(1);
 pub const DISK_LOOK_PAUSE: Duration = Duration::from_secs(5);
 /// Replaces [`DISK_LOOK_PAUSE`] while a node holds locks. Each log record stores the node's running
 /// time, so a crash forgets only about this much of the time that the leases have already run.
-pub const DISK_LOOK_PAUSE_WITH_LOCKS: Duration = Duration::from_secs(1);
+pub(crate) const DISK_LOOK_PAUSE_WITH_LOCKS: Duration = Duration::from_secs(1);
 /// How long the permit of `ticketing-server cluster begin-again` is valid.
 pub const PERMIT_TIME: Duration = Duration::from_secs(900);
 /// How long a process waits before helping to start a new epoch, if its state directory was left by
 /// a crashed node of protocol version 4. That node may still be running on another machine, where
 /// it serves for up to 25 s after losing its disk.
-pub const OTHER_MACHINE_TIME: Duration = Duration::from_secs(30);
+pub(crate) const OTHER_MACHINE_TIME: Duration = Duration::from_secs(30);
 /// Time limit for a leadership hand-over, and for a durable single server to answer its outstanding
 /// requests when it stops.
 pub const HAND_OVER_TIME_MAX: Duration = Duration::from_secs(2);
@@ -201,7 +201,7 @@ pub(crate) const CUT_OFF_WARNING_TIME: Duration = Duration::from_secs(60);
 /// Number of the lock table's storage slots scanned per new session, to find the disconnected
 /// clients that still hold locks. A client without locks is forgotten within two full scans after
 /// its session index is reused, so a faster scan keeps fewer such clients in memory.
-pub const CLIENT_SEARCH_STEP_COUNT: u32 = 64;
+pub(crate) const CLIENT_SEARCH_STEP_COUNT: u32 = 64;
 
 /// Minimum silence before a waiter is skipped as frozen, however short its lease is. While it
 /// waits, a live client probes every second, and replaces a silent connection within 3.5 s.
@@ -230,15 +230,15 @@ pub(crate) const BUSY_KEY_LOG_COUNT_MAX: usize = 3;
 pub const EXPIRY_LOG_PERIOD: Duration = Duration::from_secs(60);
 /// Maximum number of expired locks logged per [`EXPIRY_LOG_PERIOD`]; the rest are only counted.
 /// Long holds and locks with waiters share one quota of this size, and other locks have another.
-pub const EXPIRY_LOG_COUNT_MAX: usize = 100;
+pub(crate) const EXPIRY_LOG_COUNT_MAX: usize = 100;
 /// How much of [`EXPIRY_LOG_COUNT_MAX`] one connection may use, so that a program that lets its
 /// leases expire on purpose does not hide the expiries of other clients.
-pub const EXPIRY_LOG_PER_SESSION_COUNT_MAX: usize = 10;
+pub(crate) const EXPIRY_LOG_PER_SESSION_COUNT_MAX: usize = 10;
 
 /// Maximum number of grants and ends that wait to be logged; further ones are dropped and counted.
 /// This absorbs a burst, but is small enough that no line is logged more than about 0.5 s late.
-pub const GRANT_LOG_RECORD_COUNT_MAX: usize = 8_192;
+pub(crate) const GRANT_LOG_RECORD_COUNT_MAX: usize = 8_192;
 
 /// A node is not ready while it has more committed entries than this left to apply. A leader also
 /// won't step down automatically for a follower that is further behind than this.
-pub const READY_LAG_ENTRIES_MAX: u64 = 1_000;
+pub(crate) const READY_LAG_ENTRIES_MAX: u64 = 1_000;

@@ -9,12 +9,12 @@ use crate::reader::Reader;
 /// The first bytes of a hello.
 pub(crate) const MAGIC: [u8; 8] = *b"TCKCLI3\0";
 /// Version of the protocol.
-pub const WIRE_VERSION: u16 = 3;
+pub(crate) const WIRE_VERSION: u16 = 3;
 /// The slot byte that means "no slot". Used in a single server's hello, and in replies when no
 /// leader is known.
 pub const NO_SLOT: u8 = 255;
 /// The domain separator at the start of the message that the client signs.
-pub const PROOF_DOMAIN: [u8; 16] = *b"TCK/CLIENT/AUTH3";
+pub(crate) const PROOF_DOMAIN: [u8; 16] = *b"TCK/CLIENT/AUTH3";
 /// Size in bytes of the message that the client signs. See [`proof_message`].
 pub const PROOF_MESSAGE_SIZE: usize = 16 + 2 + 1 + FINGERPRINT_SIZE_BYTES + 1 + NONCE_SIZE_BYTES;
 /// Result byte: the server accepted the proof, and frames follow.

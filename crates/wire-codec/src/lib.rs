@@ -41,8 +41,8 @@ mod withdrawal;
 
 pub use client_name::ClientName;
 pub use error::{ErrorCode, HelloFault, ReplyFault, RequestFault};
-pub use handshake::{Hello, Mode, NO_SLOT, PROOF_DOMAIN, PROOF_MESSAGE_SIZE, VERDICT_ACCEPTED};
-pub use handshake::{VERDICT_REFUSED, WIRE_VERSION, proof_message};
+pub use handshake::{Hello, Mode, NO_SLOT, PROOF_MESSAGE_SIZE, VERDICT_ACCEPTED};
+pub use handshake::{VERDICT_REFUSED, proof_message};
 pub use id::{RequestId, Slot, Token};
 pub use key::{check_key, check_key_set};
 pub use kind::RequestKind;

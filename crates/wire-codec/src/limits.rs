@@ -32,7 +32,7 @@ pub const ACQUIRE_SET_FIXED_SIZE_BYTES: usize = 11;
 /// Size of the fields before the keys in a set release (`G`): request id u64, token u64, count u8.
 pub const RELEASE_SET_FIXED_SIZE_BYTES: usize = 17;
 /// Maximum total size of the keys in a set, including a length byte for each.
-pub const SET_RECORDS_SIZE_BYTES_MAX: usize = SET_KEY_COUNT_MAX * (1 + KEY_SIZE_BYTES_MAX);
+pub(crate) const SET_RECORDS_SIZE_BYTES_MAX: usize = SET_KEY_COUNT_MAX * (1 + KEY_SIZE_BYTES_MAX);
 
 /// Maximum body size of an acquire (`A`). The smallest well-formed body has an empty key, which the
 /// server answers with `BadKey`.
@@ -56,7 +56,7 @@ pub const HELLO_SIZE_BYTES: usize = 28;
 /// Size of the nonce in the server's hello.
 pub const NONCE_SIZE_BYTES: usize = 16;
 /// Size of a withdrawal's key: a zero byte followed by a connection's nonce in hexadecimal.
-pub const WITHDRAWAL_KEY_SIZE_BYTES: usize = 1 + 2 * NONCE_SIZE_BYTES;
+pub(crate) const WITHDRAWAL_KEY_SIZE_BYTES: usize = 1 + 2 * NONCE_SIZE_BYTES;
 /// Size of the proof with which a client authenticates, an HMAC-SHA-256 tag.
 pub const PROOF_SIZE_BYTES: usize = 32;
 /// Size of the fingerprint in the message that clients sign. Each cluster has its own fingerprint,

@@ -15,16 +15,10 @@ impl<L: Locks> Engine<L> {
         self.locks.set_memory_left(bytes);
     }
 
-    /// Frees the memory left over from ended locks, if at least half of the lock table (and at
-    /// least 1 MiB) is unused and the table is larger than the free memory, `bytes_left`.
-    pub fn shrink(&mut self, bytes_left: usize) {
-        while self.shrink_step(bytes_left, Instant::from_nanos(0)) {}
-    }
-
-    /// Performs one short step of [`Self::shrink`]. Even with plenty of free memory, it shrinks a
-    /// table that has been half unused for a few seconds. Returns whether it did any work, in which
-    /// case it should be called again soon.
-    #[doc(hidden)]
+    /// Takes one short step towards freeing the memory left over from ended locks. At least half
+    /// of the lock table, and at least 1 MiB, must be unused: for a few seconds, unless the table is
+    /// larger than the free memory, `bytes_left`. Returns whether it did any work, in which case it
+    /// should be called again soon.
     pub fn shrink_step(&mut self, bytes_left: usize, now: Instant) -> bool {
         let has_moved = self.locks.shrink(bytes_left, now);
         if has_moved {

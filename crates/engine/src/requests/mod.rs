@@ -95,7 +95,6 @@ pub enum EndReason {
 
 impl EndReason {
     /// Whether the replies that are left are written before the connection ends.
-    #[doc(hidden)]
     pub const fn flushes(self) -> bool {
         !matches!(self, Self::DrainTime | Self::Memory | Self::ShutdownTime | Self::Withdrawn)
     }
@@ -264,7 +263,6 @@ impl Engine {
 
     /// Whether the server has a state directory that records the longest lease, and so knows how
     /// long leases granted before a restart may still run.
-    #[doc(hidden)]
     pub fn records_leases(&self) -> bool {
         self.locks.records_leases()
     }
@@ -281,7 +279,6 @@ impl Engine {
 #[expect(private_bounds, reason = "`Locks` is internal to this crate")]
 impl<L: Locks> Engine<L> {
     /// Creates an engine on top of `locks`, which may be local or replicated.
-    #[doc(hidden)]
     pub fn over(locks: L, connection_count_max: u32, in_flight_count_max: u32) -> Self {
         Self {
             sessions: Sessions::new(),
@@ -322,7 +319,6 @@ impl<L: Locks> Engine<L> {
     /// # Errors
     /// If the server or the application has reached its connection limit, or the server is
     /// stopping.
-    #[doc(hidden)]
     pub fn open_as(&mut self, session: SessionId, login: Login) -> Result<(), LoginRefusal> {
         self.sessions.logins.admit(&login)?;
         if !self.open(session) {
@@ -334,7 +330,6 @@ impl<L: Locks> Engine<L> {
 
     /// Updates open sessions to their tokens' current rights. If `grace` is set, also ends and
     /// returns the sessions whose token has not been `accepted` for that long.
-    #[doc(hidden)]
     pub fn review_logins(
         &mut self,
         accepted: &dyn Fn(&TokenId) -> Option<Login>,
@@ -348,13 +343,11 @@ impl<L: Locks> Engine<L> {
     }
 
     /// The rights of a session. `None` if it is unrestricted, or not open on this server.
-    #[doc(hidden)]
     pub fn rights(&self, session: SessionId) -> Option<&Rights> {
         self.sessions.rights(session).map(|rights| &**rights)
     }
 
     /// The requests that were refused for naming a key outside their application's prefixes.
-    #[doc(hidden)]
     pub const fn foreign_keys(&self) -> &ForeignKeys {
         &self.sessions.logins.foreign_keys
     }

@@ -15,7 +15,6 @@ use ticketing_wire_codec::{ErrorCode, Keys, Reply, RequestId, Token};
 impl<L: Locks> Engine<L> {
     /// Sets whether grants may become long holds. Existing long holds can still be renewed either
     /// way.
-    #[doc(hidden)]
     pub const fn allow_long_holds(&mut self, is_allowed: bool) {
         self.allows_long_holds = is_allowed;
     }

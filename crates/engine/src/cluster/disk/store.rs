@@ -19,10 +19,10 @@ const SIZE_PER_SPACE_MAX: u64 = 2;
 pub struct Sizes {
     /// A snapshot is due when the log file's records reach this size. The threshold is higher after
     /// a large snapshot.
-    pub log_bytes: u64,
+    pub(crate) log_bytes: u64,
     /// Snapshots are written in pieces of this size, and their disk space is reserved in multiples
     /// of it.
-    pub piece_bytes: usize,
+    pub(crate) piece_bytes: usize,
 }
 
 impl Sizes {

@@ -30,7 +30,7 @@ impl Login {
     /// Whether an open session may switch from this login to `present`, its token's current login.
     /// A restricted session never becomes unrestricted, even if its token has been removed from its
     /// application and now gives new sessions full access.
-    pub const fn may_become(&self, present: &Self) -> bool {
+    pub(crate) const fn may_become(&self, present: &Self) -> bool {
         self.rights.is_none() || present.rights.is_some()
     }
 }

@@ -182,7 +182,6 @@ impl Clients {
 
     /// Encodes the session and address of every client. The most recent session of each index comes
     /// after the older ones, which is how [`Self::decode`] recognises it.
-    #[doc(hidden)]
     pub fn encode(&self) -> Vec<u8> {
         let earlier = self.sought.values().chain(self.kept.values());
         let mut bytes = Vec::new();
@@ -191,7 +190,6 @@ impl Clients {
     }
 
     /// Decodes the output of [`Self::encode`]. Never fails: an incomplete last record is ignored.
-    #[doc(hidden)]
     pub fn decode(bytes: &[u8]) -> Self {
         let mut clients = Self::default();
         let all = bytes.chunks(Client::SIZE_BYTES).filter_map(Client::decode);

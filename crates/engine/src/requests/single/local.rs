@@ -49,7 +49,6 @@ pub struct Local {
 
 impl Local {
     /// Creates a single server's lock state, taking over any grants in `table`.
-    #[doc(hidden)]
     pub fn new(settings: &EngineSettings, mut table: LockTable) -> Self {
         // Tokens start above `TOKEN_MIN`, because a withdrawal is encoded as a release with a lower
         // number, the request id, in its token field.
@@ -74,12 +73,10 @@ impl Local {
         }
     }
 
-    #[doc(hidden)]
     pub fn wanted(&self) -> Option<Persisted> {
         self.persisted.wanted(self.grants.token_last)
     }
 
-    #[doc(hidden)]
     pub fn set_durability(&mut self, durability: Durability) {
         self.persisted.set_durability(durability);
     }
@@ -89,13 +86,11 @@ impl Local {
         self.persisted.is_limited()
     }
 
-    #[doc(hidden)]
     pub fn lease_limit(&self) -> Option<u8> {
         self.persisted.lease_limit(self.grants.token_last)
     }
 
     /// Moves the lock state out of a stopped server. Nothing can be granted or released afterwards.
-    #[doc(hidden)]
     pub fn take_final_state(&mut self, clients: Clients, now: Instant) -> FinalState {
         assert!(self.is_stopped, "the table must not change any more");
         let empty = LockTable::new([0; 16], self.table.limits());
@@ -108,7 +103,6 @@ impl Local {
         }
     }
 
-    #[doc(hidden)]
     pub fn time_to_active(&self, now: Instant) -> Duration {
         now.until(self.active_from)
     }

@@ -34,7 +34,6 @@ impl BusyLimit {
     pub const ALL: [Self; 4] = [Self::Keys, Self::Memory, Self::Requests, Self::Waiters];
 
     /// The limit that made the lock table refuse a request. `None` if the request was malformed.
-    #[doc(hidden)]
     pub const fn of(reason: RefusedReason) -> Option<Self> {
         match reason {
             RefusedReason::Capacity => Some(Self::Keys),
@@ -77,7 +76,6 @@ impl BusyCounts {
     }
 
     /// The count for all limits together.
-    #[doc(hidden)]
     pub fn total(&self) -> u64 {
         self.0.iter().map(|of_limit| of_limit.count).sum()
     }

@@ -27,54 +27,39 @@ pub struct Counters {
     /// Acquires that were answered `Busy`.
     pub busy: BusyCounts,
     /// The expired leases that were minimum holds, which are meant to expire.
-    #[doc(hidden)]
     pub expired_minimum_holds: u64,
     /// Acquires that timed out, or were withdrawn while waiting.
-    #[doc(hidden)]
     pub timed_out: u64,
     /// Acquires that waited until their time was up. Unlike `timed_out`, this leaves out tries and
     /// cancelled waits.
-    #[doc(hidden)]
     pub waited_in_vain: u64,
     /// Acquires that timed out or found the queue full behind a long hold, other than tries and the
     /// rounds of long waits.
-    #[doc(hidden)]
     pub blocked: u64,
     /// Waiters that were dropped because their connection closed, the server stopped or drained, or
     /// the leader changed.
-    #[doc(hidden)]
     pub dropped: u64,
     /// Releases that ended a grant.
-    #[doc(hidden)]
     pub released: u64,
     /// Releases that matched no current grant.
-    #[doc(hidden)]
     pub not_held: u64,
     /// Requests that were answered `GroupMismatch`.
-    #[doc(hidden)]
     pub group_mismatch: u64,
     /// Current grants that have been renewed at least once. In a cluster, every node counts them
     /// all.
-    #[doc(hidden)]
     pub long_holds: usize,
     /// Successful renewals.
-    #[doc(hidden)]
     pub renewed: u64,
     /// Renewals that matched no current grant.
-    #[doc(hidden)]
     pub not_renewed: u64,
     /// Renewals refused because long holds are disabled.
-    #[doc(hidden)]
     pub renewals_refused: u64,
     /// Requests that this server could not serve, by kind of request.
-    #[doc(hidden)]
     pub unavailable: Unavailable,
     /// How long grants have lasted.
-    #[doc(hidden)]
     pub holds: Histogram,
     /// How long waiters have waited for their grants.
-    #[doc(hidden)]
-    pub queued_waits: Histogram,
+    pub(crate) queued_waits: Histogram,
 }
 
 /// Requests that were redirected or refused, because this server or node did not serve them.
@@ -92,7 +77,6 @@ pub(crate) struct Counting<'a, S>(pub(crate) &'a mut Counters, pub(crate) S);
 impl Counters {
     /// The wait times of all granted acquires. Immediate grants are added here as zeros, which
     /// saves recording them one by one.
-    #[doc(hidden)]
     pub fn waits(&self) -> Histogram {
         self.queued_waits.filled_to(self.granted)
     }
