@@ -1,6 +1,7 @@
 //! Parses memory sizes such as `400M` and `1.5Gi`.
 
 use crate::limits::MEMORY_LIMIT_SIZE_BYTES_MIN;
+use bytesize::ByteSize;
 use std::str::FromStr;
 use ticketing_auth::bare;
 
@@ -8,20 +9,7 @@ use ticketing_auth::bare;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct MemorySize(usize);
 
-/// Units, as in Kubernetes. A `B` may follow, and the case does not matter.
-const UNITS: [(&str, u128); 9] = [
-    ("Ki", 1 << 10),
-    ("Mi", 1 << 20),
-    ("Gi", 1 << 30),
-    ("Ti", 1 << 40),
-    ("K", 1_000),
-    ("M", 1_000_000),
-    ("G", 1_000_000_000),
-    ("T", 1_000_000_000_000),
-    ("", 1),
-];
-
-/// The error for a memory size that is malformed or too small.
+/// The error for a memory size that is malformed, too small or too large.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error(
     "expected a size of at least {}M, in bytes or with a unit, such as 400M or 1.5Gi",
@@ -40,20 +28,13 @@ impl FromStr for MemorySize {
     type Err = MemorySizeError;
 
     fn from_str(text: &str) -> Result<Self, MemorySizeError> {
-        let bytes = parse_bytes(bare(text)).ok_or(MemorySizeError)?;
-        if bytes < MEMORY_LIMIT_SIZE_BYTES_MIN { Err(MemorySizeError) } else { Ok(Self(bytes)) }
+        let size = bare(text).parse::<ByteSize>().map_err(|_| MemorySizeError)?;
+        match usize::try_from(size.as_u64()) {
+            // A size that overflows is parsed as the largest number, which would lift the limit.
+            Ok(bytes @ MEMORY_LIMIT_SIZE_BYTES_MIN..usize::MAX) => Ok(Self(bytes)),
+            _ => Err(MemorySizeError),
+        }
     }
-}
-
-fn parse_bytes(text: &str) -> Option<usize> {
-    let (number, unit) = text.split_at(text.find(char::is_alphabetic).unwrap_or(text.len()));
-    let unit = unit.strip_suffix(['B', 'b']).unwrap_or(unit);
-    let (_, factor) = UNITS.iter().find(|(name, _)| name.eq_ignore_ascii_case(unit))?;
-    let number = number.trim_end();
-    let (whole, fraction) = number.split_once('.').unwrap_or((number, ""));
-    let digits: u128 = format!("{whole}{fraction}").parse().ok()?;
-    let scale = 10_u128.checked_pow(fraction.len().try_into().ok()?)?;
-    (digits.checked_mul(*factor)? / scale).try_into().ok()
 }
 
 #[cfg(test)]
@@ -73,6 +54,11 @@ mod tests {
             assert_eq!(bytes(text), Ok(3 << 29), "{text}");
         }
         assert_eq!(["512MB", "512m", "0.512G"].map(bytes), [Ok(512_000_000); 3]);
+        assert_eq!(["2.01G", "1.1Gi"].map(bytes), [Ok(2_010_000_000), Ok(1_181_116_006)]);
+        assert_eq!(["1T", "1Ti"].map(bytes), [Ok(1_000_000_000_000), Ok(1 << 40)]);
+        for text in ["18446744073709551616", "16Ei", "1e9"] {
+            assert_eq!(bytes(text), Err(MemorySizeError), "{text}");
+        }
         for text in ["", "0", "M", "-64M", "1K", "1,5G", "1.000.000K", "99999999999999999G", "€"]
         {
             assert_eq!(bytes(text), Err(MemorySizeError), "{text}");
