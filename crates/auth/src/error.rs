@@ -1,5 +1,6 @@
 //! Errors in tokens. Messages say where an invalid token came from, but don't quote it.
 
+use crate::encoding::TextFault;
 use crate::limits::{TOKEN_COUNT_MAX, TOKEN_SIZE_BYTES_MAX, TOKEN_SIZE_BYTES_MIN};
 use crate::visible::visible_path;
 use std::path::PathBuf;
@@ -44,6 +45,14 @@ pub enum TokenError {
     /// The token file is empty or has only blank lines.
     #[error("token file {} is empty; add one token per line", visible_path(path))]
     FileEmpty { path: PathBuf },
+    /// The token file, or a token in it, is not text.
+    #[error("token file {}: line {line}: {fault}", visible_path(path))]
+    FileNotText {
+        path: PathBuf,
+        /// The line number, from 1.
+        line: usize,
+        fault: TextFault,
+    },
     /// The token file is too large or has too many tokens.
     #[error(
         "token file {} is too large; the limit is {TOKEN_COUNT_MAX} tokens of up to \

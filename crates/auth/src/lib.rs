@@ -19,6 +19,7 @@
 mod cluster_id;
 #[cfg(feature = "duration")]
 mod duration;
+mod encoding;
 mod error;
 mod identity;
 mod limits;
@@ -41,6 +42,7 @@ mod x509;
 pub use cluster_id::{BOOTSTRAP_WINDOW_SECONDS, CLUSTER_ID_SIZE_BYTES, ClusterId, ClusterIdFault};
 #[cfg(feature = "duration")]
 pub use duration::parse_duration;
+pub use encoding::{TextFault, Utf16, check_decoded, decode};
 pub use error::{TokenError, TokenFault};
 pub use identity::{SINGLE_FINGERPRINT, operator_fingerprint};
 pub use limits::{

@@ -1,4 +1,4 @@
-//! Handles the encodings, line endings and stray characters that editors and shells produce.
+//! Handles the line endings and stray characters that editors and shells produce.
 
 use crate::visible::{QUOTES, is_invisible};
 use std::fs::File;
@@ -12,43 +12,20 @@ pub(crate) fn read_bounded(path: &Path, size_bytes_max: usize) -> io::Result<Vec
     Ok(content)
 }
 
-/// Decodes `content` if it is UTF-16, and drops the byte order mark. If there is no byte order
-/// mark, UTF-16 is only recognised when all its characters are ASCII.
-pub(crate) fn from_utf16(content: &[u8]) -> Option<String> {
-    let is_ascii = |low: usize| {
-        let (units, _) = content.as_chunks::<2>();
-        units.iter().all(|unit| matches!(unit[low], 1..=127) && unit[1 - low] == 0)
-    };
-    let (units, is_little_endian) = match content {
-        [0xff, 0xfe, units @ ..] => (units, true),
-        [0xfe, 0xff, units @ ..] => (units, false),
-        [_, _, ..] if is_ascii(0) => (content, true),
-        [_, _, ..] if is_ascii(1) => (content, false),
-        _ => return None,
-    };
-    let (units, []) = units.as_chunks() else { return None };
-    let unit = if is_little_endian { u16::from_le_bytes } else { u16::from_be_bytes };
-    char::decode_utf16(units.iter().copied().map(unit)).collect::<Result<_, _>>().ok()
+/// Splits `text` into lines and removes the line endings (LF, CRLF or CR).
+pub(crate) fn lines(text: &str) -> impl Iterator<Item = &str> {
+    text.split_inclusive('\n').flat_map(|line| without_line_end(line).split('\r'))
 }
 
-/// Splits `content` into lines and removes the line endings (LF, CRLF or CR).
-pub(crate) fn lines(content: &[u8]) -> impl Iterator<Item = &[u8]> {
-    let ended = content.split_inclusive(|byte| *byte == b'\n');
-    ended.flat_map(|line| without_line_end(line).split(|byte| *byte == b'\r'))
-}
-
-/// Splits a UTF-8 or UTF-16 file into lines, and trims white space and invisible characters from
-/// each. UTF-16 is converted to UTF-8.
-pub fn trimmed_lines(content: &[u8]) -> Vec<Vec<u8>> {
-    let decoded = from_utf16(content);
-    let content = decoded.as_ref().map_or(content, String::as_bytes);
-    lines(content).map(|line| trim(line).to_vec()).collect()
+/// Splits `text` into lines, and trims white space and invisible characters from each.
+pub fn trimmed_lines(text: &str) -> impl Iterator<Item = &str> {
+    lines(text).map(trim)
 }
 
 /// Removes one final LF, CRLF or CR.
-pub(crate) fn without_line_end(text: &[u8]) -> &[u8] {
-    let text = text.strip_suffix(b"\n").unwrap_or(text);
-    text.strip_suffix(b"\r").unwrap_or(text)
+pub(crate) fn without_line_end(text: &str) -> &str {
+    let text = text.strip_suffix('\n').unwrap_or(text);
+    text.strip_suffix('\r').unwrap_or(text)
 }
 
 /// Whether `character` is a space or invisible, and so goes unnoticed at either end of a value.
@@ -65,13 +42,9 @@ pub fn bare(value: &str) -> &str {
     inner.map_or(value, |inner| inner.trim_matches(is_blank))
 }
 
-/// Trims white space and invisible characters. If the line isn't valid UTF-8, only ASCII white
-/// space and a byte order mark are trimmed.
-pub(crate) fn trim(line: &[u8]) -> &[u8] {
-    match str::from_utf8(line) {
-        Ok(text) => text.trim_matches(is_blank).as_bytes(),
-        Err(_) => line.strip_prefix("\u{feff}".as_bytes()).unwrap_or(line).trim_ascii(),
-    }
+/// Trims white space and invisible characters.
+pub(crate) fn trim(line: &str) -> &str {
+    line.trim_matches(is_blank)
 }
 
 #[cfg(test)]
@@ -80,8 +53,8 @@ mod tests {
 
     #[test]
     fn every_kind_of_line_end_ends_one_line() {
-        let found: Vec<_> = lines(b"a\nb\r\n\nc\rd\r").collect();
-        assert_eq!(found, [&b"a"[..], b"b", b"", b"c", b"d"]);
+        let found: Vec<_> = lines("a\nb\r\n\nc\rd\r").collect();
+        assert_eq!(found, ["a", "b", "", "c", "d"]);
     }
 
     #[test]

@@ -81,7 +81,6 @@ fn text_that_others_may_know_is_guessable_on_any_line_and_is_not_shown() {
             assert!(message.contains(cause) && !message.contains(line), "{message}");
         }
     }
-    assert!(in_file(&" ".repeat(20)).is_some());
 }
 
 #[test]

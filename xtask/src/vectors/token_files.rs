@@ -11,6 +11,9 @@ const OLD: &str = "s3cr3t-0123456789-old";
 const BOM: &str = "\u{feff}";
 /// One byte too short for a token.
 const SHORT: &str = "s3cr3t-01234567";
+/// Parts of the errors about files that are not text.
+const NUL: &str = "line 1: found a NUL byte";
+const UNDECODABLE: &str = "line 1: not valid UTF-8";
 /// The outcome of a file that a client refuses.
 const REJECT: &str = "reject";
 
@@ -72,6 +75,11 @@ impl Case {
         self
     }
 
+    /// A file that is not text. The server refuses it, but a client may find this token in it.
+    fn not_text(self, token: impl AsRef<[u8]>, cause: &'static str) -> Self {
+        self.client_uses(token).binary().says(cause)
+    }
+
     fn not_for_clients(self) -> Self {
         Self { client_outcomes: vec![], ..self }
     }
@@ -104,14 +112,16 @@ fn lines() -> Vec<Case> {
         one("a BOM before a comment", format!("{BOM}# the production token\n{NEW}\n")),
         one("a no-break space before a comment", format!("\u{a0}# the production token\n{NEW}")),
         one("a ruler", format!("####################\n{NEW}\n")),
-        file("a comment in Latin-1", [b"\xa0 # ge\xe4ndert am Montag\n", NEW.as_bytes()].concat())
-            .gives(NEW)
-            .binary(),
+        file(
+            "Latin-1 before a comment",
+            [b"\xa0 # ge\xe4ndert am Montag\n", NEW.as_bytes()].concat(),
+        )
+        .not_text(NEW, UNDECODABLE),
         one("a token after #", format!("{NEW}\n#{OLD}\n")).says("line 2: it begins with #"),
         file("only a comment", "  # the production token\n").says("line 1: the line begins with #"),
         file("empty", "").says("is empty"),
         file("only a BOM and blank lines", format!("{BOM}\r\n \r\n")).says("is empty"),
-        file("only blanks, as long as a token", &blanks).gives(&blanks).says("use a longer token"),
+        file("only blanks, as long as a token", &blanks).says("is empty").client_uses(&blanks),
         file("a short line", format!("{NEW}\r\n\r\n short \r\n"))
             .says("line 3: the token has 5")
             .client_uses(NEW),
@@ -167,27 +177,33 @@ fn encodings() -> Vec<Case> {
     let big = |text: String| utf16(&text, u16::to_be_bytes);
     let (marked, unmarked) = (little(format!("{BOM}{NEW}")), little(NEW.into()));
     let random: Vec<u8> = (0x80..0x90).collect();
-    let marked_random = [&[0xff, 0xfe], &random[..]].concat();
-    let random_lines = [&marked_random, &b"\n"[..], &random, b"\n"].concat();
+    let marked_random = [&[0xff, 0xfe, 0x80, 0xdc], &random[..]].concat();
     vec![
         file("UTF-16 from PowerShell", little(format!("{BOM}{NEW}\r\n"))).gives(NEW),
         file("UTF-16BE", big(format!("{BOM}{NEW}\r\n{OLD}\r\n"))).gives(NEW).gives(OLD),
-        file("UTF-16 whose bytes are a token", &marked).gives(&marked).or(NEW).says("UTF-16"),
-        file("UTF-16 without a BOM", &unmarked)
-            .gives(&unmarked)
-            .or(NEW)
-            .says("UTF-16")
-            .client_uses(&unmarked)
-            .binary(),
+        file("UTF-16 without a line end", &marked).gives(NEW),
+        file("UTF-16 without a BOM", &unmarked).not_text(&unmarked, NUL),
         file("a comment in UTF-16", big(format!("{BOM}# the production token\n{NEW}\n")))
-            .gives([big(NEW.into()), vec![0]].concat())
-            .or(NEW)
-            .says("line 2: the token has the encoding UTF-16"),
-        file("random bytes", &random).gives(&random).binary(),
-        file("random bytes that begin like UTF-16", random_lines)
-            .gives(&marked_random)
-            .gives(&random)
+            .gives(NEW),
+        file("a comment in Latin-1", [b" # ge\xe4ndert\n", NEW.as_bytes()].concat())
+            .gives(NEW)
             .not_for_clients(),
+        file("random bytes", &random).not_text(&random, UNDECODABLE),
+        file("random bytes that begin like UTF-16", marked_random)
+            .says(UNDECODABLE)
+            .not_for_clients(),
+        file(
+            "UTF-16 appended to UTF-8",
+            [format!("{NEW}\n").into(), little(format!("{OLD}\r\n"))].concat(),
+        )
+        .says("line 2: found a NUL byte")
+        .not_for_clients(),
+        file(
+            "UTF-8 appended to UTF-16",
+            [little(format!("{BOM}{NEW}\r\n")), format!("{OLD}\n").into()].concat(),
+        )
+        .says("line 2: the file begins as UTF-16")
+        .not_for_clients(),
     ]
 }
 
@@ -196,10 +212,11 @@ fn limits_of_cleaning() -> Vec<Case> {
     let cleaned =
         |note, line: String| file(note, &line).gives(&line).or(NEW).says("both the exact");
     let literal = |note, line: String| file(note, &line).gives(&line).says("use a longer token");
-    let binary = |note, line: &[u8]| file(note, line).gives(line).binary();
+    let binary = |note, line: &[u8]| file(note, line).not_text(line, UNDECODABLE);
     let wide = |text: String| utf16(&format!("{BOM}{text}\r\n"), u16::to_le_bytes);
     let latin = [NEW.as_bytes(), b"\xe4"].concat();
     let padded = [BOM.as_bytes(), b" ", &latin, b"\t\x0c"].concat();
+    let blanks = "\u{a0}".repeat(8);
     let with_zero = format!("\x01{NEW}\0");
     vec![
         cleaned("single curly quotes", format!("\u{2018}{NEW}\u{2019}")),
@@ -217,7 +234,9 @@ fn limits_of_cleaning() -> Vec<Case> {
         literal("too short without its no-break space", format!("{SHORT}\u{a0}")),
         literal("too short without its curly quotes", format!("\u{201c}{SHORT}\u{201d}")),
         literal("too short without its BOM", format!("{BOM}{SHORT}")),
-        literal("only no-break spaces, as long as a token", "\u{a0}".repeat(8)),
+        file("only no-break spaces, as long as a token", &blanks)
+            .says("is empty")
+            .client_uses(&blanks),
         file("too short in both forms", "\u{201c}s3cr3t\u{201d}").says("has 6 bytes"),
         file("curly quotes in UTF-16", wide(format!("\u{201c}{NEW}\u{201d}")))
             .gives(format!("\u{201c}{NEW}\u{201d}"))
@@ -228,17 +247,9 @@ fn limits_of_cleaning() -> Vec<Case> {
             .says("use a longer token"),
         binary("bytes between blanks", &[b"\x0b", &latin[..], "\u{a0}".as_bytes()].concat()),
         binary("bytes in quotes", &[b"\"", &latin[..], b"\""].concat()),
-        file("bytes in white space", &padded)
-            .gives(&padded)
-            .or(&latin)
-            .says("both the exact")
-            .binary(),
-        file("a zero byte", &with_zero)
-            .gives(&with_zero)
-            .or(NEW)
-            .says("both the exact")
-            .client_uses(&with_zero)
-            .binary(),
+        file("bytes in white space", &padded).not_text(&latin, UNDECODABLE),
+        file("a zero byte", &with_zero).not_text(&with_zero, NUL),
+        variable("only blanks, as long as a token", " ".repeat(20)).says("the token is empty"),
     ]
 }
 

@@ -14,7 +14,7 @@ use std::ffi::{OsStr, OsString};
 use std::fs::File;
 use std::io::{ErrorKind, Read};
 use std::path::{Path, PathBuf};
-use ticketing_auth::{excerpt, is_url, trimmed_lines, visible_path};
+use ticketing_auth::{decode, excerpt, is_url, trimmed_lines, visible_path};
 
 /// The long name of the `--env-file` flag.
 pub(super) const LONG: &str = "env-file";
@@ -215,8 +215,8 @@ impl EnvFiles {
 /// and a warning without its value.
 fn yaml_warning(content: &[u8]) -> Option<(usize, String)> {
     let settings = Settings::command();
-    trimmed_lines(content).iter().enumerate().find_map(|(index, line)| {
-        let long = String::from_utf8_lossy(line).split_once(": ")?.0.replace('_', "-");
+    trimmed_lines(&decode(content).ok()?).enumerate().find_map(|(index, line)| {
+        let long = line.split_once(": ")?.0.replace('_', "-");
         let setting = settings.get_arguments().find(|arg| arg.get_long() == Some(&long))?;
         let warning = format!(
             "this file looks like YAML, so it sets nothing; use lines such as {}=VALUE. If the \

@@ -159,6 +159,7 @@ impl Applications {
             check_token_count(value.tokens.len() + operators.tokens().len()).map_err(fault)?;
             warnings.extend(texts.into_iter().map(|text| (operator.line, text)));
         }
+        operators.suspend_disabled(&before.operators);
         value.operators = operators;
 
         let heirs = before.heirs(file);

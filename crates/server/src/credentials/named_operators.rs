@@ -66,6 +66,9 @@ pub(super) struct NamedOperators {
     /// Includes the operators that are disabled, which have no token.
     all: Vec<Arc<OperatorRights>>,
     tokens: Vec<NamedToken>,
+    /// The tokens that the disabled operators had before a reload. They admit nobody, not even
+    /// through `TICKETING_OPERATOR_TOKEN_FILE`, or a broken token file would widen their rights.
+    suspended: Vec<NamedToken>,
 }
 
 impl NamedOperators {
@@ -112,6 +115,17 @@ impl NamedOperators {
         Ok(list.warnings().to_vec())
     }
 
+    /// Suspends the tokens that the operators who are now disabled had `before` this reload.
+    pub(super) fn suspend_disabled(&mut self, before: &Self) {
+        let is_disabled = |name: &str| {
+            self.all.iter().any(|rights| rights.name() == name)
+                && self.tokens.iter().all(|token| token.rights.name() != name)
+        };
+        let earlier = before.tokens.iter().chain(&before.suspended);
+        self.suspended =
+            earlier.filter(|token| is_disabled(token.rights.name())).cloned().collect();
+    }
+
     /// Names the application or the other operator that has this token too, if any.
     fn other_owner<'a>(
         &self,
@@ -144,6 +158,10 @@ impl NamedOperators {
 
     pub(super) fn get(&self, id: &TokenId) -> Option<&NamedToken> {
         self.tokens.iter().find(|token| token.ids().any(|other| other == id))
+    }
+
+    pub(super) fn get_suspended(&self, id: &TokenId) -> Option<&NamedToken> {
+        self.suspended.iter().find(|token| token.ids().any(|other| other == id))
     }
 
     /// Finds the token that produced `proof`. Checks the proof against every token, so the duration

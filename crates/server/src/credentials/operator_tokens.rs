@@ -54,7 +54,8 @@ impl OperatorTokens {
         let operators = applications.operators();
         let named = operators.find(message, proof);
         let named = named.or_else(|| forms.iter().find_map(|form| operators.get(form)));
-        if named.is_none() && token_line.is_none() {
+        let is_suspended = forms.iter().any(|form| operators.get_suspended(form).is_some());
+        if named.is_none() && (token_line.is_none() || is_suspended) {
             return None;
         }
 

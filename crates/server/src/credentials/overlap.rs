@@ -96,9 +96,11 @@ impl Overlap {
         let former_names = mem::take(&mut self.operator_names);
         let before = mem::take(&mut self.faults);
 
+        let operators = listed.operators();
+        let named = |id: &_| operators.get(id).or_else(|| operators.get_suspended(id));
         let unlimited = self.operators.iter().flat_map(OperatorTokens::of_settings);
         for Unlimited { place, forms } in unlimited {
-            let name = if let Some(token) = forms.iter().find_map(|id| listed.operators().get(id)) {
+            let name = if let Some(token) = forms.iter().find_map(named) {
                 let name = token.rights.name();
                 self.faults.push(format!(
                     "{place}: operator {name} has this token too, and deleting the operator would \

@@ -13,8 +13,8 @@ use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use ticketing_auth::{
-    ClientToken, Lookalike, TOKEN_SIZE_BYTES_MAX, TOKEN_SIZE_BYTES_MIN, bare, has_placeholder,
-    is_unfilled_token, trimmed_lines, visible, visible_path,
+    ClientToken, Lookalike, TOKEN_SIZE_BYTES_MAX, TOKEN_SIZE_BYTES_MIN, bare, check_decoded,
+    decode, has_placeholder, is_unfilled_token, trimmed_lines, visible, visible_path,
 };
 
 pub(super) use operator_line::OperatorLine;
@@ -106,8 +106,9 @@ impl RightsFile {
         }
 
         let mut file = Self { path: path.clone(), ..Self::default() };
-        for (line, text) in (1..).zip(trimmed_lines(content)) {
-            file.read_line(line, &text).map_err(|fault| file.fault(line, &fault))?;
+        let text = decode(content).map_err(|(line, fault)| file.fault(line, &fault.to_string()))?;
+        for (line, text) in (1..).zip(trimmed_lines(&text)) {
+            file.read_line(line, text).map_err(|fault| file.fault(line, &fault))?;
         }
 
         if file.sections.is_empty() {
@@ -149,18 +150,19 @@ impl RightsFile {
         format!("TICKETING_RIGHTS_FILE: {}, line {line}: {text}", visible_path(&self.path))
     }
 
-    fn read_line(&mut self, line: usize, text: &[u8]) -> Result<(), String> {
-        if text.is_empty() || text.starts_with(b"#") {
+    fn read_line(&mut self, line: usize, text: &str) -> Result<(), String> {
+        if text.is_empty() || text.starts_with('#') {
             return Ok(());
         }
 
-        let text = str::from_utf8(text).map_err(|_| "not valid UTF-8; save the file as UTF-8")?;
         let words: Vec<_> = text.split_whitespace().collect();
         // A value may begin with `#`, so only look for a comment after the value.
         let value_count = usize::from(words[0] != "all-keys");
         let comment = words.iter().skip(1 + value_count).position(|word| word.starts_with('#'));
+        let words = &words[..comment.map_or(words.len(), |at| 1 + value_count + at)];
+        words.iter().copied().try_for_each(check_decoded).map_err(|fault| fault.to_string())?;
 
-        match words[..comment.map_or(words.len(), |at| 1 + value_count + at)] {
+        match *words {
             ["application", name] => self.begin(line, name)?,
             ["operator", ref words @ ..] => self.add_operator(line, words)?,
             ["all-keys"] => self.section()?.add_prefix(line, String::new()),

@@ -61,9 +61,19 @@ pub(super) struct ForcedRelease {
 }
 
 impl Line {
-    pub(super) fn parse(text: &str, key: &str) -> Self {
-        let unparsed = || if has_traces(text) { Self::Damaged } else { Self::Other };
-        Self::parse_whole(text, key).unwrap_or_else(unparsed)
+    pub(super) fn parse(bytes: &[u8], key: &str) -> Self {
+        let text = String::from_utf8_lossy(bytes);
+        // Undecodable bytes may have changed the key. They are only harmless in a line's prefix.
+        let start = [TARGET_START, "{\""].iter().filter_map(|sign| text.find(sign)).min();
+        let own = &text[start.unwrap_or(0)..];
+        if !bytes.ends_with(own.as_bytes()) {
+            return Self::Damaged;
+        }
+
+        // NUL bytes can hide the traces, as in UTF-16 that was appended to a UTF-8 file.
+        let is_damaged = || has_traces(&text) || text.contains('\0');
+        let unparsed = || if is_damaged() { Self::Damaged } else { Self::Other };
+        Self::parse_whole(&text, key).unwrap_or_else(unparsed)
     }
 
     fn parse_whole(text: &str, key: &str) -> Option<Self> {

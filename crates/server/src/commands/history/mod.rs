@@ -9,6 +9,7 @@ mod record;
 mod tests;
 mod time;
 mod timeline;
+mod utf8;
 
 use crate::commands::locks::{json_lines, parse_key};
 use crate::commands::output::{print_list, print_warnings};
@@ -107,7 +108,6 @@ enum Content {
     MixedGrants,
     /// Lines about grants, none of which could be parsed.
     UnreadableGrants,
-    Utf16,
     Binary,
     NoGrants,
 }
@@ -115,11 +115,7 @@ enum Content {
 impl Content {
     /// Judges a file by its first bytes, in case that it has no lines about grants.
     fn of_start(bytes: &[u8]) -> Self {
-        match bytes {
-            [0xff, 0xfe, ..] | [0xfe, 0xff, ..] => Self::Utf16,
-            _ if bytes.contains(&0) => Self::Binary,
-            _ => Self::NoGrants,
-        }
+        if bytes.contains(&0) { Self::Binary } else { Self::NoGrants }
     }
 
     /// The warning that follows the file's name.
@@ -129,10 +125,6 @@ impl Content {
             Self::MixedGrants => {
                 "has lines from version 0.1.12 that are out of order or from several nodes, so you \
                  will see extra gaps; pass each node's log as a separate file, oldest line first"
-            }
-            Self::Utf16 => {
-                "is encoded as UTF-16; convert it to UTF-8, for example with `iconv -f UTF-16 -t \
-                 UTF-8`"
             }
             Self::Binary => "is compressed or is not text; decompress it, or export it as text",
             Self::NoGrants => {
@@ -145,7 +137,8 @@ impl Content {
 
 /// Adds a file's lines to `record`. Also returns how many lines were damaged or too long. Those are
 /// skipped, so they show as gaps.
-fn read(mut file: impl BufRead, key: &str, record: &mut Record) -> io::Result<(Content, u64)> {
+fn read(file: impl BufRead, key: &str, record: &mut Record) -> io::Result<(Content, u64)> {
+    let mut file = utf8::as_utf8(file)?;
     let mut content = Content::of_start(file.fill_buf()?);
     let mut numbering = Numbering::default();
     let mut damaged_count = 0;
@@ -156,7 +149,7 @@ fn read(mut file: impl BufRead, key: &str, record: &mut Record) -> io::Result<(C
             file.skip_until(b'\n')?;
             Line::Damaged
         } else {
-            Line::parse(&String::from_utf8_lossy(&bytes), key)
+            Line::parse(&bytes, key)
         };
         bytes.clear();
 
@@ -172,7 +165,7 @@ fn read(mut file: impl BufRead, key: &str, record: &mut Record) -> io::Result<(C
     }
 
     Ok(match content {
-        Content::Utf16 | Content::Binary => (content, 0),
+        Content::Binary => (content, 0),
         Content::NoGrants if damaged_count > 0 => (Content::UnreadableGrants, damaged_count),
         _ => (content, damaged_count),
     })

@@ -51,6 +51,7 @@ fn every_usual_way_to_save_the_file_gives_the_same_rights() {
         CLEAN.replace(' ', "\u{a0}").into(),
         format!("\u{feff}# a comment\n{CLEAN}").into(),
         [b"# gr\xf6\xdfe\n", CLEAN.as_bytes()].concat(),
+        [CLEAN.trim_end().as_bytes(), b" # gr\xf6\xdfe"].concat(),
         utf_16(u16::to_le_bytes),
         utf_16(u16::to_be_bytes),
     ];
@@ -61,6 +62,13 @@ fn every_usual_way_to_save_the_file_gives_the_same_rights() {
         assert_eq!(of("#an0tHer-secret-t0ken"), Some(Rights::new("all", [""], None).into()));
         assert_eq!((of("a-token-of-no-application"), read.all.len()), (None, 2));
     }
+}
+
+#[test]
+fn a_line_that_powershell_has_appended_is_a_fault_even_after_a_comment() {
+    let appended = "connections 1".encode_utf16().flat_map(u16::to_le_bytes).collect();
+    let fault = fault([b"application shop\nall-keys # why".to_vec(), appended].concat());
+    assert!(fault.contains("line 2: found a NUL byte") && fault.contains(">>"), "{fault}");
 }
 
 #[test]

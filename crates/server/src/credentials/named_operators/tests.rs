@@ -330,6 +330,32 @@ fn a_token_that_is_also_unlimited_has_only_the_rights_of_its_line() {
 }
 
 #[test]
+fn a_broken_token_file_does_not_make_an_operator_unlimited() {
+    let mut rig = Rig::start(OF_CAROL, UNLIMITED).expect("valid");
+    rig.replace("other.token", &format!("{OTHER}\n{CAROL}\n"));
+
+    for broken in [format!("{CAROL}\na\0b\0"), "short".into(), String::new(), "# none".into()] {
+        rig.replace("carol.token", &broken);
+        assert_eq!(rig.login(CAROL), None, "{broken:?}");
+        assert_eq!(rig.login(OTHER), Some(OperatorLogin::Unlimited { token_line: 1 }));
+        assert!(rig.faults().contains("TOKEN_FILE:2: operator carol has this token too"));
+    }
+
+    rig.replace("carol.token", CAROL);
+    assert_eq!(rig.login(CAROL), carol());
+}
+
+#[test]
+fn a_rights_file_that_is_no_longer_text_leaves_the_rights_as_they_were() {
+    let mut rig = Rig::start(OF_CAROL, UNLIMITED).expect("valid");
+    rig.replace("other.token", CAROL);
+
+    rig.replace("rights", &format!("{OF_SHOP}# why\0{OF_CAROL}"));
+    assert_eq!(rig.login(CAROL), carol());
+    assert!(rig.faults().contains("line 4: found a NUL byte"));
+}
+
+#[test]
 fn nodes_compare_operators_without_affecting_the_choice_of_a_leader() {
     let numbers = |lines: &str| {
         let rig = Rig::start(lines, UNLIMITED).expect(lines);

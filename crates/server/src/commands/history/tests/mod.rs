@@ -392,9 +392,7 @@ fn lines_that_were_cut_wrapped_or_joined_are_counted_and_give_no_row() {
 fn the_reason_why_a_file_has_no_grants_is_found() {
     let line = log("a1+1#1");
     let text = format!("{TEXT_START}grants: a lock was granted key=\"k\" token=1 number=1");
-    let utf16 = format!("\u{feff}{line}").encode_utf16().flat_map(u16::to_le_bytes).collect();
     for (bytes, expected) in [
-        (utf16, Content::Utf16),
         (b"\x1f\x8b\x08\0\0\0\0\0".to_vec(), Content::Binary),
         (json!({ "log": line }).to_string().into_bytes(), Content::UnreadableGrants),
         (text.replace('"', "\"\"").into_bytes(), Content::UnreadableGrants),
@@ -406,4 +404,48 @@ fn the_reason_why_a_file_has_no_grants_is_found() {
     ] {
         assert_eq!(content(&bytes), expected);
     }
+}
+
+fn utf16(text: &str, order: fn(u16) -> [u8; 2]) -> Vec<u8> {
+    text.encode_utf16().flat_map(order).collect()
+}
+
+/// Returns how many locks of `key` a log has, and how many unreadable lines.
+fn counts(log: &[u8], key: &str) -> (usize, u64) {
+    let mut record = Record::new(Time::MAX, 10);
+    let (_, damaged_count) = read(log, key, &mut record).expect("a slice");
+    (record.locks.len(), damaged_count)
+}
+
+#[test]
+fn a_log_in_utf16_gives_the_same_timeline() {
+    let log = log("a1+1#1 a2-1#2 a3+2#3");
+    let marked = format!("\u{feff}{}", log.replace('\n', "\r\n"));
+    for order in [u16::to_le_bytes, u16::to_be_bytes] {
+        let mut record = Record::new(Time::MAX, 10);
+        let found = read(&*utf16(&marked, order), KEY, &mut record).expect("a slice");
+        assert_eq!(found, (Content::Grants, 0));
+        assert_eq!(objects(&record), objects(&record_of(&[&log], KEY, Time::MAX, 10)));
+    }
+}
+
+#[test]
+fn a_line_with_undecodable_bytes_or_another_encoding_is_unreadable() {
+    let little = |text: &str| utf16(text, u16::to_le_bytes);
+    let (first, second) = (log("a1+1#1"), log("a2+2#2"));
+    let (start, end) = second.split_once("close").expect("the key");
+    let marked = little(&format!("\u{feff}{first}"));
+
+    for parts in [
+        [first.as_bytes(), start.as_bytes(), b"cl\xf6se", end.as_bytes()],
+        [&marked, &little(start), b"\0\xd8", &little(end)],
+        [first.as_bytes(), &little(second.trim_end()), b"", b""],
+        [&marked, second.as_bytes(), b"", b""],
+        [&marked, b" ", second.as_bytes(), b""],
+    ] {
+        assert_eq!(counts(&parts.concat(), KEY), (1, 1), "{}", parts.concat().escape_ascii());
+    }
+
+    assert_eq!(counts(&[b"M\xe4r 04 host: ", first.as_bytes()].concat(), KEY), (1, 0));
+    assert_eq!(counts(first.replace(KEY, "\u{fffd}").as_bytes(), "\u{fffd}"), (1, 0));
 }
