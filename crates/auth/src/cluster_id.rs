@@ -5,7 +5,7 @@ use std::fmt;
 use std::str::FromStr;
 
 /// Size of a cluster id without its checksum.
-pub const CLUSTER_ID_SIZE_BYTES: usize = 29;
+pub(crate) const CLUSTER_ID_SIZE_BYTES: usize = 29;
 /// Default bootstrap window: how soon after its id is created a cluster must first be started.
 pub const BOOTSTRAP_WINDOW_SECONDS: u32 = 15 * 60;
 

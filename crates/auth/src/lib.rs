@@ -39,7 +39,7 @@ mod visible;
 #[cfg(feature = "certificates")]
 mod x509;
 
-pub use cluster_id::{BOOTSTRAP_WINDOW_SECONDS, CLUSTER_ID_SIZE_BYTES, ClusterId, ClusterIdFault};
+pub use cluster_id::{BOOTSTRAP_WINDOW_SECONDS, ClusterId, ClusterIdFault};
 #[cfg(feature = "duration")]
 pub use duration::parse_duration;
 pub use encoding::{TextFault, Utf16, check_decoded, decode};

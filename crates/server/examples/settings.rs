@@ -1,7 +1,7 @@
 //! Prints the handbook's table of settings: `cargo xtask docs` runs this.
 
 use clap::{Arg, CommandFactory};
-use ticketing_server::config::Settings;
+use ticketing_server::Settings;
 
 fn main() {
     println!("| variable | default | meaning |\n|---|---|---|");

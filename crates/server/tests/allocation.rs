@@ -2,8 +2,8 @@
 
 use std::alloc::{GlobalAlloc, Layout, System};
 use std::sync::atomic::{AtomicU64, Ordering};
+use ticketing_engine::requests::{Engine, EngineSettings, Persisted, Turn};
 use ticketing_lock_core::{Instant, SessionId, TableLimits};
-use ticketing_server::engine::{Engine, EngineSettings, Persisted, Turn};
 use ticketing_wire_codec::limits::REQUEST_SIZE_BYTES_MAX;
 use ticketing_wire_codec::{
     Reply, ReplyRules, RequestId, Step, Token, decode_reply, encode_acquire, encode_acquire_set,

@@ -16,9 +16,9 @@ impl<L: Locks> Engine<L> {
     }
 
     /// Takes one short step towards freeing the memory left over from ended locks. At least half
-    /// of the lock table, and at least 1 MiB, must be unused: for a few seconds, unless the table is
-    /// larger than the free memory, `bytes_left`. Returns whether it did any work, in which case it
-    /// should be called again soon.
+    /// of the lock table, and at least 1 MiB, must be unused: for a few seconds, unless the table
+    /// is larger than the free memory, `bytes_left`. Returns whether it did any work, in which case
+    /// it should be called again soon.
     pub fn shrink_step(&mut self, bytes_left: usize, now: Instant) -> bool {
         let has_moved = self.locks.shrink(bytes_left, now);
         if has_moved {

@@ -10,24 +10,24 @@ const PEER_PORT_OFFSET: u16 = 1_000;
 
 /// The configuration of a cluster node.
 #[derive(Clone, Debug)]
-pub struct ClusterConfig {
+pub(crate) struct ClusterConfig {
     /// The identity of the cluster.
-    pub id: ClusterId,
+    pub(crate) id: ClusterId,
     /// This node's slot.
-    pub slot: u8,
+    pub(crate) slot: u8,
     /// The addresses of all nodes, by slot.
-    pub slots: Vec<SlotAddress>,
+    pub(crate) slots: Vec<SlotAddress>,
     /// The address to listen on for other nodes.
-    pub peer_listen: SocketAddr,
+    pub(crate) peer_listen: SocketAddr,
 }
 
 /// The addresses of a node, as `host:port`.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct SlotAddress {
+pub(crate) struct SlotAddress {
     /// The address that clients connect to.
-    pub client: String,
+    pub(crate) client: String,
     /// The address that other nodes connect to.
-    pub peer: String,
+    pub(crate) peer: String,
 }
 
 /// Invalid cluster settings.
@@ -96,22 +96,22 @@ fn missing_remedy(name: &str) -> &'static str {
 
 impl ClusterConfig {
     /// The number of nodes.
-    pub fn slot_count(&self) -> u8 {
+    pub(crate) fn slot_count(&self) -> u8 {
         self.slots.len() as u8
     }
 
     /// The end of the window in which the cluster can be started for the first time.
-    pub fn window_end_unix_seconds(&self) -> u64 {
+    pub(crate) fn window_end_unix_seconds(&self) -> u64 {
         self.id.created_unix_seconds() + u64::from(self.id.window_seconds())
     }
 
     /// The fingerprint of the cluster's identity. It is part of every authentication proof.
-    pub fn fingerprint(&self) -> [u8; 32] {
+    pub(crate) fn fingerprint(&self) -> [u8; 32] {
         self.id.fingerprint(self.slot_count())
     }
 
     /// The address at which other nodes reach a slot.
-    pub fn peer_address(&self, slot: u8) -> &str {
+    pub(crate) fn peer_address(&self, slot: u8) -> &str {
         &self.slots[usize::from(slot)].peer
     }
 }
@@ -150,7 +150,7 @@ impl Settings {
     ///
     /// # Errors
     /// If settings are missing or invalid.
-    pub fn cluster(&self) -> Result<Option<ClusterConfig>, ClusterError> {
+    pub(crate) fn cluster(&self) -> Result<Option<ClusterConfig>, ClusterError> {
         if let Some(name) = self.missing_for_cluster().next() {
             return Err(ClusterError::Missing(name));
         }
@@ -179,7 +179,7 @@ impl Settings {
 ///
 /// # Errors
 /// If an address is invalid or used twice, or if there are neither 3 nor 5 slots.
-pub fn parse_slots(slots: &[String]) -> Result<Vec<SlotAddress>, ClusterError> {
+pub(crate) fn parse_slots(slots: &[String]) -> Result<Vec<SlotAddress>, ClusterError> {
     let mut texts: Vec<_> = slots.iter().map(|text| list_item(text)).collect();
     // Allow a trailing comma. Skipping any other empty item would renumber the later slots.
     texts.pop_if(|last| last.is_empty());

@@ -33,7 +33,7 @@ pub(crate) fn env_file_flag() -> Arg {
 /// The variables and warnings from `--env-file`, kept so that messages can say where a setting came
 /// from.
 #[derive(Clone, Debug, Default)]
-pub struct EnvFiles {
+pub(crate) struct EnvFiles {
     /// The `TICKETING_*` variables of all files, by name. [`Self::add_flags`] keeps only those that
     /// it turns into flags.
     variables: BTreeMap<String, Variable>,

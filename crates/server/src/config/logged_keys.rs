@@ -8,7 +8,7 @@ const ALL_KEYS: &str = "all-keys";
 
 /// The keys whose grants are logged.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct LoggedKeys(Vec<String>);
+pub(crate) struct LoggedKeys(Vec<String>);
 
 impl LoggedKeys {
     /// Parses prefixes that are separated by commas, or `all-keys`.

@@ -17,25 +17,19 @@ const SWITCHES: [&str; 3] = ["--auto-step-down", "--durable", "--long-holds"];
 /// The parsed arguments and all errors. Invalid settings are left out, so that the remaining ones
 /// can still be checked.
 #[derive(Debug)]
-pub struct Reading<P> {
+pub(crate) struct Reading<P> {
     /// `None` if the command line couldn't be parsed even without the invalid settings.
-    pub arguments: Option<P>,
+    pub(crate) arguments: Option<P>,
     /// All errors. Each message tells the user what to do.
-    pub faults: Vec<ConfigError>,
+    pub(crate) faults: Vec<ConfigError>,
 }
 
 /// Parses the arguments and the process's environment into `P`, a clap parser that contains
 /// [`Settings`]. `variables` is only checked for mistakes, such as unknown names. For `--help` and
 /// `--version`, prints the text and exits.
-pub fn read<P: Parser>(
-    arguments: impl Iterator<Item = OsString>,
-    variables: impl Iterator<Item = (OsString, OsString)>,
-) -> Reading<P> {
-    read_with_files(arguments, variables).0
-}
-
-/// Like [`read`], but also returns the value for [`Settings::env_files`], and the variable names of
-/// the invalid settings that were left out.
+///
+/// Also returns the value for [`Settings::env_files`], and the variable names of the invalid
+/// settings that were left out.
 pub(crate) fn read_with_files<P: Parser>(
     arguments: impl Iterator<Item = OsString>,
     variables: impl Iterator<Item = (OsString, OsString)>,
@@ -213,7 +207,8 @@ mod tests {
     fn faults(arguments: &[&str], variables: &[(&str, &str)]) -> (bool, Vec<String>) {
         let arguments = [&["ticketing-server"], arguments].concat();
         let variables = variables.iter().map(|(name, value)| (name.into(), value.into()));
-        let reading = read::<Settings>(arguments.iter().map(OsString::from), variables);
+        let reading =
+            read_with_files::<Settings>(arguments.iter().map(OsString::from), variables).0;
         let faults = reading.faults.iter().map(ToString::to_string).collect();
         (reading.arguments.is_some(), faults)
     }

@@ -31,7 +31,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use ticketing_auth::PeerTokens;
 
 pub(crate) use certificate::Certificate;
-pub use error::{CredentialError, RightsError, TlsError};
+pub(crate) use error::{CredentialError, RightsError, TlsError};
 pub(crate) use files::Files;
 pub(crate) use loaded::{Facts, Loaded, ReadFile};
 pub(crate) use named_operators::OperatorRights;

@@ -565,7 +565,7 @@ impl State {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::limits::{DUE_COUNT_PER_TURN_MAX, FRAME_TIME_MAX};
+    use ticketing_engine::limits::{DUE_COUNT_PER_TURN_MAX, FRAME_TIME_MAX};
     use ticketing_engine::requests::EngineSettings;
     use ticketing_lock_core::TableLimits;
     use ticketing_wire_codec::limits::REQUEST_SIZE_BYTES_MAX;

@@ -47,7 +47,7 @@ pub(crate) struct Findings {
     pub(crate) notes: Vec<String>,
 }
 
-/// Checks the settings, files and addresses that [`Server::bind`](crate::net::Server::bind) uses,
+/// Checks the settings, files and addresses that [`Server::bind`](crate::Server::bind) uses,
 /// and collects all errors. `dropped` names the settings that were left out for being invalid.
 pub(crate) fn check(
     settings: &Settings,

@@ -1,5 +1,5 @@
 //! The nodes of a cluster are upgraded from the last release and go back, one after another. No
-//! request fails, and no lock is lost. Nodes of both releases can also bootstrap a cluster together.
+//! request fails, and no lock is lost. The two releases can also bootstrap a cluster together.
 
 use super::leader::STALL_TIME_MIN;
 use super::{GAP_MAX, LOAD_TIME, REJOIN_TIME_MAX, check_gaps, finish, in_round, rejoin};

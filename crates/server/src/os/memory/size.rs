@@ -7,7 +7,7 @@ use ticketing_auth::bare;
 
 /// A memory limit that is no smaller than the minimum that the server accepts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct MemorySize(usize);
+pub(crate) struct MemorySize(usize);
 
 /// The error for a memory size that is malformed, too small or too large.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
@@ -15,11 +15,11 @@ pub struct MemorySize(usize);
     "expected a size of at least {}M, in bytes or with a unit, such as 400M or 1.5Gi",
     MEMORY_LIMIT_SIZE_BYTES_MIN / 1_000_000
 )]
-pub struct MemorySizeError;
+pub(crate) struct MemorySizeError;
 
 impl MemorySize {
     /// The number of bytes.
-    pub const fn bytes(self) -> usize {
+    pub(crate) const fn bytes(self) -> usize {
         self.0
     }
 }

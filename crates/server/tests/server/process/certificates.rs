@@ -10,7 +10,7 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 use std::process::{Command, Stdio};
 use std::time::Duration;
-use ticketing_server::clock::unix_milliseconds;
+use ticketing_server::unix_milliseconds;
 use ticketing_test_servers::{Process, free_address};
 
 const NEW: [&str; 4] = ["cluster", "new", "--tls", "--slots"];

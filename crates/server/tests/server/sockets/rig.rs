@@ -4,9 +4,9 @@ use crate::support::{PATIENCE, eventually};
 use clap::Parser;
 use std::net::SocketAddr;
 use std::thread::JoinHandle;
-use ticketing_server::config::Settings;
-use ticketing_server::engine::Counters;
-use ticketing_server::net::{Server, runtime};
+use ticketing_engine::requests::Counters;
+use ticketing_server::Settings;
+use ticketing_server::{Server, runtime};
 use tokio::sync::oneshot;
 
 /// A running server. Dropping it stops the server.
