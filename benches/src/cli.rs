@@ -51,11 +51,8 @@ const QUICK: Sizes =
 #[command(name = "cargo xtask bench")]
 struct Arguments {
     /// Measure everything, with the published server.
-    #[arg(long, group = "documented", conflicts_with_all = ["cells", "only", "cluster"])]
+    #[arg(long, conflicts_with_all = ["cells", "only", "cluster"])]
     all: bool,
-    /// Measure only the hand-offs of one key with several I/O threads, beside those with one.
-    #[arg(long, group = "documented", conflicts_with_all = ["cells", "only", "cluster", "against"])]
-    threads: bool,
     /// Make one short run, with fewer keys and connections. Measures everything, unless other
     /// options choose. The results are rough.
     #[arg(long)]
@@ -103,16 +100,15 @@ struct Arguments {
     /// Write all results to this file, too.
     #[arg(long, value_name = "FILE")]
     json: Option<PathBuf>,
-    /// Update the tables in the README and in the handbook, and the handbook's plots. With
-    /// --threads, update only that table.
-    #[arg(long, requires = "documented", conflicts_with_all = ["quick", "systems", "keys"])]
+    /// Update the tables in the README and in the handbook, and the handbook's plots.
+    #[arg(long, requires = "all", conflicts_with_all = ["quick", "systems", "keys"])]
     update_docs: bool,
 }
 
 impl Arguments {
     /// Whether the options choose workloads or other measurements.
     fn chooses(&self) -> bool {
-        self.cluster || self.threads || !self.cells.is_empty() || !self.only.is_empty()
+        self.cluster || !self.cells.is_empty() || !self.only.is_empty()
     }
 
     /// Whether everything is measured.
@@ -131,8 +127,6 @@ impl Arguments {
             (vec![Cell::Pipelined], Vec::new())
         } else if self.is_complete() {
             (cells.collect(), Part::value_variants().to_vec())
-        } else if self.threads {
-            (vec![Cell::ThreadedHandOff], Vec::new())
         } else if self.cluster {
             let join = self.against.is_none().then_some(Part::Join);
             (cells.filter(|cell| cell.is_clustered()).collect(), join.into_iter().collect())
@@ -146,7 +140,7 @@ impl Arguments {
     /// Returns the systems that are to have a column.
     fn wanted(&self) -> Vec<System> {
         match self.systems.as_slice() {
-            [] if self.is_summary() || self.threads || self.against.is_some() => {
+            [] if self.is_summary() || self.against.is_some() => {
                 vec![System::Ticketing]
             }
             [] if self.cluster => vec![System::Ticketing, System::Etcd],
@@ -225,7 +219,7 @@ fn bench(arguments: &Arguments) -> io::Result<()> {
         fs::write(path, serde_json::to_string_pretty(&report)? + "\n")?;
     }
     if arguments.update_docs {
-        write_documents(&report, &root, arguments.all)?;
+        write_documents(&report, &root)?;
     }
     Ok(())
 }
@@ -326,15 +320,11 @@ fn commit(root: &Path) -> String {
     }
 }
 
-fn write_documents(report: &Report, root: &Path, is_complete: bool) -> io::Result<()> {
+fn write_documents(report: &Report, root: &Path) -> io::Result<()> {
     let handbook = root.join("docs/src");
     let page = handbook.join("benchmarks.md");
-    document::update(&page, document::THREADS, &markdown::threads(report))?;
-    if !is_complete {
-        return Ok(());
-    }
-    document::update(&root.join("README.md"), document::ALL, &readme::table(report))?;
-    document::update(&page, document::ALL, &markdown::full(report))?;
+    document::update(&root.join("README.md"), &readme::table(report))?;
+    document::update(&page, &markdown::full(report))?;
     let images = handbook.join("images");
     fs::create_dir_all(&images)?;
     fs::write(images.join("throughput.svg"), plot::throughput(report))?;
@@ -368,7 +358,6 @@ mod tests {
         assert_eq!(chosen("bench"), (vec![Cell::Pipelined], vec![]));
         assert_eq!(chosen("bench --quick --only start"), (vec![], vec![Part::Start]));
         assert_eq!(chosen("bench --cells 1x1 --only idle"), (vec![Cell::Lone], vec![Part::Idle]));
-        assert_eq!(chosen("bench --threads --update-docs"), (vec![Cell::ThreadedHandOff], vec![]));
         let (cells, parts) = chosen("bench --all");
         assert_eq!((&*cells, &*parts), (Cell::value_variants(), Part::value_variants()));
         assert_eq!(chosen("bench --against other"), (cells, vec![]));

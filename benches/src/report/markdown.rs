@@ -37,20 +37,6 @@ pub(crate) fn comparison(report: &Report) -> String {
     joined(&[head(report), ratios(report, System::Baseline), remarks(report)])
 }
 
-/// Returns the hand-offs of one key with several I/O threads, beside those with one.
-pub(crate) fn threads(report: &Report) -> String {
-    let results = report.results.cells.iter().filter(|result| result.cell == Cell::ThreadedHandOff);
-    let rows = results.map(|result| {
-        let speed = |system| Some(count(result.sample(system)?.pairs_per_second as usize));
-        let ratio = result.ratio(System::Plain, Figure::PairsPerSecond).map(|it| it.to_string());
-        let figures = [speed(System::Ticketing), speed(System::Plain), ratio];
-        let figures = figures.map(|figure| figure.unwrap_or_else(|| "–".into()));
-        format!("{} | {}", result.title, figures.join(" | "))
-    });
-    let heads = ["", "hand-offs/s", "with 1 core and 1 thread", "ratio (95 % interval)"];
-    markdown(head(report).trim_end(), &heads, rows)
-}
-
 fn joined(parts: &[String]) -> String {
     let parts = parts.iter().filter(|part| !part.is_empty()).map(String::as_str);
     parts.collect::<Vec<_>>().join("\n")

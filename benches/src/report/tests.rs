@@ -101,15 +101,6 @@ fn the_readme_has_the_labels_that_the_next_run_would_write() {
 }
 
 #[test]
-fn several_threads_are_compared_with_one() {
-    let samples = [(System::Ticketing, sample(300.0, 1.0)), (System::Plain, sample(400.0, 1.0))];
-    let cells = vec![cell(Cell::HandOff, &samples), cell(Cell::ThreadedHandOff, &samples)];
-    let text = markdown::threads(&report(Results { cells, ..Results::default() }));
-    let row = "| 2 cores and 7 threads, 64 workers on 1 key | 300 | 400 | 0.750 (0.750 to 0.750) |";
-    assert!(text.ends_with(&format!("---|\n{row}\n")), "{text}");
-}
-
-#[test]
 fn ratios_are_taken_within_runs_so_that_a_drift_cancels_out() {
     let mut result = CellResult::new(Cell::Pipelined, 0);
     for run in 0..10 {
