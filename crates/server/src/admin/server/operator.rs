@@ -52,7 +52,8 @@ impl<'a> Operator<'a> {
     pub(super) async fn read_request(&mut self) -> io::Result<String> {
         let mut line = Vec::new();
         if self.is_local() {
-            timeout(ADMIN_REQUEST_TIME_MAX, self.read_line(&mut line)).await??;
+            // A timeout counts as the empty request, so that `status` works on a starved machine.
+            timeout(ADMIN_REQUEST_TIME_MAX, self.read_line(&mut line)).await.unwrap_or(Ok(()))?;
         } else {
             timeout(OPERATOR_STEP_TIME_MAX, self.read_line(&mut line)).await??;
             let name = line.strip_suffix(b"\n").ok_or(io::ErrorKind::InvalidData)?;

@@ -239,13 +239,13 @@ fn a_long_answer_is_complete_and_delays_no_other() {
 }
 
 #[test]
-fn a_program_that_sends_no_request_is_disconnected() {
+fn a_program_that_asks_for_nothing_gets_the_status() {
     let rig = Rig::new();
     let mut stream = UnixStream::connect(rig.socket()).expect("it listens");
     stream.set_read_timeout(Some(PATIENCE)).expect("a socket option");
     let mut text = String::new();
-    stream.read_to_string(&mut text).expect("the end of the connection");
-    assert_eq!(text, "");
+    stream.read_to_string(&mut text).expect("an answer");
+    assert!(text.starts_with("mode single\nready true\n"), "{text}");
 }
 
 #[test]
