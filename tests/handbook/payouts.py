@@ -9,7 +9,7 @@ import itertools
 import re
 import time
 from collections.abc import Callable, Iterator
-from concurrent.futures import ThreadPoolExecutor, wait
+from concurrent.futures import Future, ThreadPoolExecutor, wait
 from typing import Any, NamedTuple
 from uuid import uuid4
 
@@ -17,6 +17,7 @@ import psycopg
 import pymysql
 from controls import Control
 from databases import mysql, postgresql
+from pymysql.constants import ER
 from recipes import blocks, section, statements
 from servers import PATIENCE_SECONDS, eventually
 from ticketing import Broker
@@ -26,10 +27,18 @@ LEASE_SECONDS = 1
 KEY_LIFETIME_HOURS = 24
 LOOK_PAUSE_SECONDS = 0.002
 PAY = "-- Pay,"
-PAGE = "".join(blocks(section("Pay out money"), "sql"))
+SECTION = section("Pay out money")
+BLOCKS = blocks(SECTION, "sql")
+# What every request runs. The other two blocks are for a duplicate key and a rejected payout.
+PAGE = "".join(sql for sql in BLOCKS if "INSERT" in sql or PAY in sql)
+LOOKUP = "".join(sql for sql in BLOCKS if sql.startswith("SELECT state"))
+RESTORE = "".join(sql for sql in BLOCKS if "balance +" in sql)
+ATTEMPTS_MAX = 3
 OVERPAID = f"paid {2 * BALANCE} from a balance of {BALANCE}"
 PAID_TWICE = "a payout was paid twice"
 WRONG_ANSWER = "the caller got a wrong answer"
+WRONG_BALANCE = "the debits don't match the payments"
+ENDLESS = "the caller would retry forever"
 # The order of "Sell a seat": claim, pay, record. Even an idempotency key doesn't make it safe.
 SALE_ORDER = f"""
 UPDATE accounts SET fence = $token
@@ -42,6 +51,9 @@ INSERT INTO payouts (id, account, recipient, amount, state)
   VALUES ($id, $account, $recipient, $amount, 'paid');  -- duplicate key: roll back
 COMMIT;
 """
+DUPLICATE = "duplicate key"
+INVALID = "invalid value"
+RESEND = "send it again with the same key"
 
 Step = tuple[str, str]
 Values = dict[str, Any]
@@ -68,6 +80,11 @@ class Database(NamedTuple):
     def is_blocked(self) -> bool:
         return int(self.rows(self.waiters_query)[0][-1]) > 0
 
+    def wait_until_done_or_blocked(self, rivals: list[Future[None]]) -> None:
+        deadline = time.monotonic() + PATIENCE_SECONDS
+        while wait(rivals, LOOK_PAUSE_SECONDS).not_done and not self.is_blocked():
+            assert time.monotonic() < deadline, "the rival hangs"
+
 
 class Provider:
     """Pays once for each idempotency key, for as long as it remembers the key."""
@@ -78,9 +95,13 @@ class Provider:
         self.expiry_hours: dict[str, int] = {}
         # What the next call loses: its "request" or its "answer".
         self.loses: str | None = None
+        self.rejected_keys: set[str] = set()
 
     def pay(self, key: str, recipient: str, amount: int) -> bool:
         """Return whether the caller gets a confirmation."""
+        if key in self.rejected_keys:
+            return False
+
         lost, self.loses = self.loses, None
         if lost != "request" and self.expiry_hours.get(key, 0) <= self.hour:
             self.expiry_hours[key] = self.hour + KEY_LIFETIME_HOURS
@@ -99,11 +120,22 @@ def without_fence(sql: str) -> str:
     return re.sub(r".*\$token.*\n", "", sql)
 
 
+def mistake_in(error: Exception) -> str:
+    """Return the page's name for a database error that the request has caused."""
+    if isinstance(error, psycopg.errors.UniqueViolation) or error.args[0] == ER.DUP_ENTRY:
+        return DUPLICATE
+    kinds = psycopg.IntegrityError, psycopg.DataError, pymysql.IntegrityError, pymysql.DataError
+    if isinstance(error, kinds) or error.args[0] == ER.CONSTRAINT_FAILED:
+        return INVALID
+    raise error
+
+
 class Account:
     """A new account with its own lock and provider, and the code that pays out from it."""
 
-    def __init__(self, database: Database, sql: str) -> None:
+    def __init__(self, database: Database, sql: str, lookup: str = LOOKUP) -> None:
         self.database = database
+        self.lookup = lookup
         self.steps = steps_of(sql)
         self.commit_step = self.steps.index(("COMMIT", ""))
         self.provider = Provider()
@@ -118,7 +150,7 @@ class Account:
     def follow(
         self, cursor: Any, steps: list[Step], values: Values, before: Callable[[int], None]
     ) -> str:
-        """Run steps until the comment of one says to stop, and return that comment."""
+        """Run steps until the comment of one says to stop, and return the reason."""
         for index, (statement, comment) in enumerate(steps):
             before(index)
             if statement == PAY:
@@ -128,15 +160,15 @@ class Account:
 
             try:
                 cursor.execute(statement, values)
-                must_stop = comment.startswith("no row") and cursor.rowcount == 0
-            except (psycopg.errors.UniqueViolation, pymysql.IntegrityError):
-                assert comment.startswith("duplicate key"), statement
-                must_stop = True
+                stop = comment if comment.startswith("no row") and cursor.rowcount == 0 else ""
+            except (psycopg.Error, pymysql.Error) as error:
+                mistake = mistake_in(error)
+                stop = mistake if mistake in comment else "retry after any other error"
 
-            if must_stop:
+            if stop:
                 before(index + 1)
-                cursor.execute("COMMIT" if "commit" in comment else "ROLLBACK")
-                return comment
+                cursor.execute("COMMIT" if "commit" in stop else "ROLLBACK")
+                return stop
             if statement.startswith("SELECT"):
                 names = [column[0] for column in cursor.description]
                 values = values | dict(zip(names, cursor.fetchone(), strict=True))
@@ -151,11 +183,16 @@ class Account:
     ) -> str:
         """Handle a request, and record what the caller is told, unless that is to retry."""
         stop = self.follow(cursor, self.steps, request | {"token": token}, before)
-        if "stored state" in stop:
-            cursor.execute("SELECT state FROM payouts WHERE id = %(id)s", request)
+        if stop == DUPLICATE:
+            assert self.lookup, "the page has no query for a duplicate key"
+            ((query, comment),) = statements(self.lookup)
+            cursor.execute(query, request)
+            if cursor.rowcount == 0:
+                return comment
             self.answers.append((request["id"], cursor.fetchone()[0]))
         elif "retry" not in stop:
-            self.answers.append((request["id"], "refused" if "refusal" in stop else "due"))
+            is_refused = stop == INVALID or "refusal" in stop
+            self.answers.append((request["id"], "refused" if is_refused else "due"))
         return stop
 
     def run_job(self, cursor: Any) -> None:
@@ -190,7 +227,7 @@ class Account:
         assert self.records("due") == [], "a payout was left unpaid"
         assert self.records("paid") == sorted(self.provider.payments), "the records are wrong"
         balance = self.database.rows("SELECT balance FROM accounts WHERE id = %s", self.id)
-        assert balance == [(funds - paid,)], "the debits don't match the payments"
+        assert balance == [(funds - paid,)], WRONG_BALANCE
         for payout, state in self.answers:
             assert (state != "refused") == (payout in self.provider.expiry_hours), WRONG_ANSWER
         return paid
@@ -240,9 +277,7 @@ def race(account: Account, freeze: Freeze, token: int | None, broker: Broker | N
             return
 
         rivals.append(pool.submit(run_rival))
-        deadline = time.monotonic() + PATIENCE_SECONDS
-        while wait(rivals, LOOK_PAUSE_SECONDS).not_done and not database.is_blocked():
-            assert time.monotonic() < deadline, "the rival hangs"
+        database.wait_until_done_or_blocked(rivals)
         if freeze.is_fatal:
             raise Killed
 
@@ -257,7 +292,8 @@ def race(account: Account, freeze: Freeze, token: int | None, broker: Broker | N
         rival.result(PATIENCE_SECONDS)
 
     assert account.settle_and_check() >= freeze.amount, "nobody was paid"
-    if broker and freeze.step == 0 and not freeze.is_fatal:
+    could_pay_too = not freeze.is_rival_a_retry and freeze.amount < BALANCE
+    if broker and freeze.step == 0 and not freeze.is_fatal and could_pay_too:
         assert "retry" in stop, "a late holder got through"
 
 
@@ -305,12 +341,101 @@ def check_refusal_is_final(database: Database, sql: str) -> None:
     assert account.settle_and_check(2 * BALANCE) == 0
 
 
-def check_negative_amount(database: Database) -> None:
+def check_bad_input(database: Database, sql: str) -> None:
+    amounts = [{"amount": amount} for amount in (0, -1, 2**63, None)]
+    for mistake in ({"account": 0}, {"recipient": None}, {"id": "x" * 37}, *amounts):
+        account = Account(database, sql)
+        request = account.new_request(BALANCE) | mistake
+        stops = (account.serve(database.worker, request, token) for token in range(ATTEMPTS_MAX))
+        assert any("retry" not in stop for stop in stops), f"{mistake}: {ENDLESS}"
+        assert account.settle_and_check() == 0
+
+
+def check_reused_id(database: Database, lookup: str) -> None:
+    account = Account(database, PAGE, lookup)
+    request = account.new_request(BALANCE // 2)
+    account.serve(database.worker, request, 1)
+    account.serve(database.worker, request, 2)
+    answers = [(request["id"], "due"), (request["id"], "paid")]
+    assert account.answers == answers, "a retry must get the stored state"
+
+    other = Account(database, PAGE)
+    for change in ({"amount": 1}, {"recipient": "Bo"}, {"recipient": "ADA"}, {"account": other.id}):
+        stop = account.serve(database.worker, request | change, 3)
+        assert "another payout" in stop, f"{change}: {WRONG_ANSWER}"
+    assert account.settle_and_check() == BALANCE // 2
+    assert other.settle_and_check() == 0
+
+
+def restore(
+    cursor: Any, sql: str, request: Values, before: Callable[[int], None] = lambda index: None
+) -> None:
+    """Run every statement and ignore the comments, like an operator who pastes the block."""
+    assert sql, "the page has no SQL that restores a balance"
+    for index, (statement, _) in enumerate(statements(sql)):
+        before(index)
+        cursor.execute(statement, {"id": request["id"]})
+
+
+def restore_twice(database: Database, sql: str, step: int) -> None:
+    """A second operator starts while the first is at `step`, and a third comes afterwards."""
     account = Account(database, PAGE)
-    with contextlib.suppress(psycopg.errors.CheckViolation, pymysql.OperationalError):
-        account.serve(database.worker, account.new_request(-1), 1)
-    database.worker.execute("ROLLBACK")
+    request = account.new_request(BALANCE)
+    account.provider.rejected_keys.add(request["id"])
+    account.serve(database.worker, request, 1)
+    account.answers.clear()  # It was "due", which the rejection has outdated.
+    rivals = []
+
+    def before(index: int) -> None:
+        if index == step:
+            rivals.append(pool.submit(restore, database.rival, sql, request))
+            database.wait_until_done_or_blocked(rivals)
+
+    with ThreadPoolExecutor(1) as pool:
+        try:
+            restore(database.worker, sql, request, before)
+        finally:
+            database.worker.execute("ROLLBACK")
+        rivals[0].result(PATIENCE_SECONDS)
+    restore(database.worker, sql, request)
+
+    account.serve(database.worker, request, 2)
     assert account.settle_and_check() == 0
+
+
+def check_restores(database: Database, sql: str) -> None:
+    for amount, paid in ((BALANCE, BALANCE), (2 * BALANCE, 0)):  # Paid, and never debited.
+        account = Account(database, PAGE)
+        request = account.new_request(amount)
+        account.serve(database.worker, request, 1)
+        restore(database.worker, sql, request)
+        assert account.settle_and_check() == paid
+
+    for step in range(len(statements(sql))):
+        restore_twice(database, sql, step)
+
+
+def check_paused_payer(database: Database, is_rejected: bool, restores_unsent: bool) -> None:
+    """An operator settles an overdue payout, while its worker is paused just before the call."""
+    account = Account(database, PAGE)
+    request = account.new_request(BALANCE)
+    if is_rejected:
+        account.provider.rejected_keys.add(request["id"])
+    pay_step = account.steps.index((PAY, ""))
+
+    def before(index: int) -> None:
+        if index != pay_step:
+            return
+
+        account.pass_hours(KEY_LIFETIME_HOURS // 2 + 1)
+        if is_rejected or restores_unsent:
+            restore(database.rival, RESTORE, request)
+        else:
+            account.follow(database.rival, account.steps[pay_step:], request, lambda index: None)
+        account.serve(database.rival, account.new_request(BALANCE), 2)
+
+    account.follow(database.worker, account.steps, request | {"token": 1}, before)
+    assert account.settle_and_check() == BALANCE
 
 
 def check(name: str, database: Database, table: str, broker: Broker) -> None:
@@ -322,7 +447,11 @@ def check(name: str, database: Database, table: str, broker: Broker) -> None:
     count += check_freezes(database, without_fence(PAGE), None)
     check_unclear_answers(database, PAGE)
     check_refusal_is_final(database, PAGE)
-    check_negative_amount(database)
+    check_bad_input(database, PAGE)
+    check_reused_id(database, LOOKUP)
+    check_restores(database, RESTORE)
+    for is_rejected in (False, True):
+        check_paused_payer(database, is_rejected, restores_unsent=False)
 
     with Control(PAGE, SALE_ORDER, OVERPAID).breaking(PAGE) as sql:
         check_freezes(database, sql, broker)
@@ -333,6 +462,14 @@ def check(name: str, database: Database, table: str, broker: Broker) -> None:
         check_unclear_answers(database, sql)
     with Control("no row: commit", "no row: roll back", WRONG_ANSWER).breaking(PAGE) as sql:
         check_refusal_is_final(database, sql)
+    with Control(f" or {INVALID}", "", ENDLESS).breaking(PAGE) as sql:
+        check_bad_input(database, sql)
+    with Control(" AND amount = $amount", "", WRONG_ANSWER).breaking(LOOKUP) as sql:
+        check_reused_id(database, sql)
+    with Control(" AND state = 'due' FOR UPDATE", "", WRONG_BALANCE).breaking(RESTORE) as sql:
+        check_restores(database, sql)
+    with Control(RESEND, "restore", OVERPAID).breaking(SECTION) as text:
+        check_paused_payer(database, is_rejected=False, restores_unsent=RESEND not in text)
     print(f"payouts: {name} passed {count} races, and the order of the sale {OVERPAID}", flush=True)
 
 
@@ -353,7 +490,8 @@ def check_postgresql(table: str, broker: Broker) -> None:
 
 def check_mysql(table: str, broker: Broker) -> None:
     waiters = "SHOW GLOBAL STATUS LIKE 'Innodb_row_lock_current_waits'"
-    table = table.replace("uuid", "char(36)").replace("timestamptz", "timestamp")
+    for mysql_type, postgresql_type in re.findall(r"`([^`]+)` for `(\w+)`", SECTION):
+        table = table.replace(postgresql_type, mysql_type)
     with mysql() as socket:
         with pymysql.connect(unix_socket=socket) as connection:
             connection.query("CREATE DATABASE bank")
