@@ -11,8 +11,8 @@ use std::time::Duration;
 use ticketing_auth::{ClientToken, SINGLE_FINGERPRINT};
 use ticketing_wire_codec::limits::{NONCE_SIZE_BYTES, PROOF_SIZE_BYTES};
 use ticketing_wire_codec::{
-    ClientName, ErrorCode, Hello, Keys, Mode, Operation, Renewal, Reply, RequestId, RequestKind,
-    Slot, Step, Token, VERDICT_ACCEPTED, VERDICT_REFUSED, Withdrawal, decode_request,
+    self as codec, ClientName, ErrorCode, Hello, Keys, Mode, Operation, Renewal, Reply, RequestId,
+    RequestKind, Slot, Step, Token, VERDICT_ACCEPTED, VERDICT_REFUSED, Withdrawal, decode_request,
     proof_message,
 };
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
@@ -85,7 +85,7 @@ pub struct Peer<S> {
     pub client_name: Option<String>,
     input: Vec<u8>,
     /// The hint for the next request.
-    hint: Option<ticketing_wire_codec::QueueHint>,
+    hint: Option<codec::QueueHint>,
     /// The answer to hints.
     pub hint_answer: fn(RequestId) -> Reply,
 }
@@ -163,8 +163,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Peer<S> {
                         self.reply(Reply::Refused { request_id, code: ErrorCode::BadKey }).await;
                         continue;
                     }
-                    if let Some(hint) = ticketing_wire_codec::QueueHint::decode(&self.input[..size])
-                    {
+                    if let Some(hint) = codec::QueueHint::decode(&self.input[..size]) {
                         self.hint = Some(hint);
                         self.input.drain(..size);
                         self.reply((self.hint_answer)(hint.request_id)).await;

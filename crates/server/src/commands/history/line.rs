@@ -63,10 +63,10 @@ pub(super) struct ForcedRelease {
 impl Line {
     pub(super) fn parse(bytes: &[u8], key: &str) -> Self {
         let text = String::from_utf8_lossy(bytes);
-        // Undecodable bytes may have changed the key. They are only harmless in a line's prefix.
+        // Undecodable bytes may have changed the key. They are harmless in a line's prefix, and in
+        // another program's line.
         let start = [TARGET_START, "{\""].iter().filter_map(|sign| text.find(sign)).min();
-        let own = &text[start.unwrap_or(0)..];
-        if !bytes.ends_with(own.as_bytes()) {
+        if start.is_some_and(|start| !bytes.ends_with(text[start..].as_bytes())) {
             return Self::Damaged;
         }
 

@@ -10,6 +10,8 @@ const UNIT_SIZE_BYTES: u64 = 2;
 const PIECE_SIZE_BYTES: u64 = 4096 * UNIT_SIZE_BYTES;
 /// What undecodable UTF-16 becomes. U+FFFD wouldn't do, because a key may contain it.
 const INVALID_UTF8: &[u8] = b"\xff";
+/// Marks the last line as unreadable, since UTF-8 that was appended leaves no trace of its fields.
+const FOREIGN_END: &[u8] = b"\xff\0";
 
 /// Returns the content of `file` as UTF-8. Whatever is undecodable in the file remains so.
 pub(super) fn as_utf8<'a>(mut file: impl BufRead + 'a) -> io::Result<Box<dyn BufRead + 'a>> {
@@ -46,7 +48,7 @@ impl<R: BufRead> Converter<R> {
             }
         }
         if self.order.has_foreign_end(&piece) && self.file.fill_buf()?.is_empty() {
-            self.converted.extend(INVALID_UTF8);
+            self.converted.extend(FOREIGN_END);
         }
         Ok(())
     }
