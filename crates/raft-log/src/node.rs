@@ -84,7 +84,7 @@ pub struct MemberStatus {
     pub is_voter: bool,
     /// The last index that the member is known to have. Set if this node leads.
     pub matched: Option<u64>,
-    /// Whether the member is this node or an active peer (see [`crate::limits::HEARD_TICKS_MAX`]).
+    /// Whether the member is this node or an active peer (see `crate::limits::HEARD_TICKS_MAX`).
     /// `None` unless this node is the leader.
     pub is_heard: Option<bool>,
 }

@@ -170,7 +170,7 @@ impl Server {
 
     /// Returns a function that triggers a reload of the token and certificate files. New
     /// connections use the new credentials, and existing connections stay open, subject to
-    /// [`Settings::removed_token_grace`].
+    /// `Settings::removed_token_grace`.
     pub fn reload(&self) -> impl Fn() + Send + use<> {
         self.reload.request()
     }
