@@ -332,6 +332,26 @@ impl MockServer {
         Ok(request)
     }
 
+    /// Like [`Self::withdrawal_of_lost`], but the client may also send the withdrawal on `conn`
+    /// before it closes that connection. The two sockets are read in any order.
+    pub(crate) async fn withdrawal_of_silent(&mut self, conn: usize, id: u64) -> Check<Request> {
+        let first = self.withdrawal(conn, id).await?;
+        if first.conn == conn {
+            return self.withdrawal_of_lost(conn, id).await;
+        }
+
+        if self.conns[conn].is_open()
+            && let Some(Event::Request(late)) = self.event_within(STEP_LIMIT).await?
+        {
+            let expected = withdrawal(late.id(), id, &self.conns[conn].nonce);
+            if late.conn != conn || late.bytes != expected {
+                return fail(format!("the client closes connection {conn}"), late.describe());
+            }
+        }
+        self.closed(conn).await?;
+        Ok(first)
+    }
+
     /// Confirms the withdrawal of an acquire that was lost with `conn`. Returns the next request,
     /// with which the client sends the acquire again.
     pub(crate) async fn sent_again(&mut self, conn: usize, id: u64) -> Check<Request> {

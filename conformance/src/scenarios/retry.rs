@@ -298,12 +298,7 @@ async fn no_answer(context: TestContext) -> Check {
     let request = server.request_of('A').await?;
     let outcome = call.expect_within(ANSWER_GRACE + STEP_LIMIT, "error Indeterminate").await?;
     timing("answer grace", ANSWER_GRACE, call.at, outcome.at)?;
-    let mut withdrawal = server.withdrawal(request.conn, request.id()).await?;
-    if withdrawal.conn == request.conn {
-        // The client may do this before it closes the connection.
-        withdrawal = server.withdrawal_of_lost(request.conn, request.id()).await?;
-    }
-    server.closed(request.conn).await?;
+    let withdrawal = server.withdrawal_of_silent(request.conn, request.id()).await?;
     let closed = Moment { earliest: call.at + ANSWER_GRACE, latest: clock::now() };
     server.reply_success(&withdrawal, TOKEN).await?;
     server.connected(2).await?;
