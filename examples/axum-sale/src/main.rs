@@ -8,6 +8,7 @@ use axum::extract::{Path, State};
 use axum::http::StatusCode;
 use axum::routing::post;
 use sale::{Outcome, Seats, sell};
+use std::io;
 use std::time::Duration;
 use ticketing_client::{AcquireOptions, Broker};
 use tokio::net::TcpListener;
@@ -36,11 +37,12 @@ async fn main() -> Result<(), BoxError> {
     let shop = Shop { broker: broker.clone(), sales: sales.clone(), seats: Seats::default() };
     let app = Router::new().route("/seats/{seat}/orders/{order}", post(handle)).with_state(shop);
 
+    let stop = stop_signal()?;
     let address = std::env::args().nth(1).unwrap_or_else(|| "127.0.0.1:3000".into());
     let listener = TcpListener::bind(address).await?;
     println!("selling seats at http://{}", listener.local_addr()?);
 
-    axum::serve(listener, app).with_graceful_shutdown(stop_signal()).await?;
+    axum::serve(listener, app).with_graceful_shutdown(stop).await?;
     // axum doesn't wait for sales whose buyers have disconnected.
     sales.close();
     sales.wait().await;
@@ -73,15 +75,22 @@ async fn buy(shop: Shop, seat: u32, order: String) -> Result<Outcome, BoxError> 
     shop.sales.spawn(ticket.hold_while(sale)).await?
 }
 
-/// Waits for Ctrl-C, or for the SIGTERM that systemd, Docker and Kubernetes send.
-async fn stop_signal() {
+/// Returns a future that waits for Ctrl-C, or for the SIGTERM that systemd, Docker and Kubernetes
+/// send. An `async fn` would only catch them when first polled, possibly after a sale has begun.
+fn stop_signal() -> io::Result<impl Future<Output = ()>> {
     #[cfg(unix)]
-    let terminate = signal::unix::signal(signal::unix::SignalKind::terminate());
+    let (mut interrupt, mut terminate) = {
+        use signal::unix::{SignalKind, signal};
+        (signal(SignalKind::interrupt())?, signal(SignalKind::terminate())?)
+    };
     #[cfg(windows)]
-    let terminate = signal::windows::ctrl_shutdown();
-    let mut terminate = terminate.expect("the signal can be handled");
-    tokio::select! {
-        _ = signal::ctrl_c() => {}
-        _ = terminate.recv() => {}
-    }
+    let (mut interrupt, mut terminate) =
+        (signal::windows::ctrl_c()?, signal::windows::ctrl_shutdown()?);
+
+    Ok(async move {
+        tokio::select! {
+            _ = interrupt.recv() => {}
+            _ = terminate.recv() => {}
+        }
+    })
 }

@@ -3,7 +3,7 @@
 
 use std::io::{self, BufRead, BufReader, Write};
 use std::net::TcpStream;
-use std::process::Command;
+use std::process::{Command, Stdio};
 use std::sync::mpsc::{self, Receiver};
 use std::thread;
 use std::time::Duration;
@@ -30,16 +30,10 @@ struct Shop {
 impl Shop {
     fn start() -> Self {
         let runtime = Runtime::new().expect("a runtime");
-        let built = runtime.block_on(program("CONFORMANCE_SERVER", &["--bin", "ticketing-server"]));
-        let mut command = Command::new(built.expect("the server builds"));
-        command.args(["--listen=127.0.0.1:0", "--http-listen=127.0.0.1:0", "--log=warn"]);
-        let server = Process::start(&mut command).expect("the server starts");
-        let url = format!("ticketing://{}", server.addresses()[0]);
+        let (server, url) = start_server(&runtime);
 
         let (reader, writer) = io::pipe().expect("a pipe");
-        let mut command = Command::new(env!("CARGO_BIN_EXE_axum-sale"));
-        command.arg("127.0.0.1:0").env("TICKETING_URL", &url).stdout(writer);
-        let mut process = Process::spawn(&mut command).expect("the example starts");
+        let mut process = start_example(&url, writer);
         let (lines, output) = mpsc::channel();
         thread::spawn(move || {
             BufReader::new(reader).lines().map_while(Result::ok).try_for_each(|it| lines.send(it))
@@ -77,10 +71,27 @@ impl Shop {
     /// Sends SIGTERM, checks that the key ends up free, and returns the rest of the output.
     fn stop(mut self) -> Vec<String> {
         self.process.signal("TERM").expect("it is running");
-        assert!(self.process.wait(PATIENCE).expect("it exits").success());
+        let status = self.process.wait(PATIENCE).expect("it exits");
+        assert!(status.success(), "{status}");
         drop(self.take_free_key());
         self.output.iter().collect()
     }
+}
+
+/// Starts a lock server, and returns it with its URL.
+fn start_server(runtime: &Runtime) -> (Process, String) {
+    let built = runtime.block_on(program("CONFORMANCE_SERVER", &["--bin", "ticketing-server"]));
+    let mut command = Command::new(built.expect("the server builds"));
+    command.args(["--listen=127.0.0.1:0", "--http-listen=127.0.0.1:0", "--log=warn"]);
+    let server = Process::start(&mut command).expect("the server starts");
+    let url = format!("ticketing://{}", server.addresses()[0]);
+    (server, url)
+}
+
+fn start_example(url: &str, output: impl Into<Stdio>) -> Process {
+    let mut command = Command::new(env!("CARGO_BIN_EXE_axum-sale"));
+    command.arg("127.0.0.1:0").env("TICKETING_URL", url).stdout(output);
+    Process::spawn(&mut command).expect("the example starts")
 }
 
 fn status(buyer: TcpStream) -> String {
@@ -123,6 +134,31 @@ fn sigterm_lets_a_sale_finish_whose_buyer_has_disconnected() {
     let shop = Shop::start();
     drop(shop.begin_sale("first"));
     assert_eq!(shop.stop(), ["seat 5: sold to first"]);
+}
+
+/// Its output is full, so the example is stuck at its first line and has accepted no buyer yet.
+#[cfg(target_os = "linux")]
+#[test]
+fn both_signals_are_caught_before_a_sale_can_begin() {
+    const SIGINT_AND_SIGTERM: u64 = 1 << (2 - 1) | 1 << (15 - 1);
+
+    let (_server, url) = start_server(&Runtime::new().expect("a runtime"));
+    let (mut reader, mut writer) = std::os::unix::net::UnixStream::pair().expect("a pair");
+    writer.set_nonblocking(true).expect("a socket");
+    while writer.write(b"\n").is_ok() {}
+    writer.set_nonblocking(false).expect("a socket");
+    let mut example = start_example(&url, std::os::fd::OwnedFd::from(writer));
+
+    let caught = || {
+        let status = std::fs::read_to_string(format!("/proc/{}/status", example.id())).ok()?;
+        let mask = status.lines().find_map(|line| line.strip_prefix("SigCgt:"))?;
+        Some(u64::from_str_radix(mask.trim(), 16).ok()? & SIGINT_AND_SIGTERM)
+    };
+    assert!(wait_until(PATIENCE, || caught() == Some(SIGINT_AND_SIGTERM)));
+
+    example.signal("TERM").expect("it is running");
+    thread::spawn(move || io::copy(&mut reader, &mut io::sink()));
+    assert!(example.wait(PATIENCE).expect("it exits").success());
 }
 
 /// The client cannot compile these excerpts, because it does not depend on axum.
