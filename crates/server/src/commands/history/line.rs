@@ -65,7 +65,8 @@ impl Line {
         let text = String::from_utf8_lossy(bytes);
         // Undecodable bytes may have changed the key. They are harmless in a line's prefix, and in
         // another program's line.
-        let start = [TARGET_START, "{\""].iter().filter_map(|sign| text.find(sign)).min();
+        let start =
+            text.find(TARGET_START).map(|target| text[..target].find("{\"").unwrap_or(target));
         if start.is_some_and(|start| !bytes.ends_with(text[start..].as_bytes())) {
             return Self::Damaged;
         }

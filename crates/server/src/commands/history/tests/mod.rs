@@ -446,7 +446,9 @@ fn a_line_with_undecodable_bytes_or_another_encoding_is_unreadable() {
         assert_eq!(counts(&parts.concat(), KEY), (1, 1), "{}", parts.concat().escape_ascii());
     }
 
-    assert_eq!(counts(&[b"cron[1]: M\xfcller\n", first.as_bytes()].concat(), KEY), (1, 0));
+    for foreign in [&b"cron[1]: M\xfcller\n"[..], b"shop[1]: {\"user\":\"M\xfcller\"}\n"] {
+        assert_eq!(counts(&[foreign, first.as_bytes()].concat(), KEY), (1, 0));
+    }
     assert_eq!(counts(&[b"M\xe4r 04 host: ", first.as_bytes()].concat(), KEY), (1, 0));
     assert_eq!(counts(first.replace(KEY, "\u{fffd}").as_bytes(), "\u{fffd}"), (1, 0));
 }
