@@ -9,10 +9,11 @@ import asyncio
 import ssl
 import sys
 import threading
+from collections import deque
 from collections.abc import Callable, Coroutine
 from pathlib import Path
 from time import perf_counter_ns
-from typing import Any
+from typing import Any, TypeVar
 
 sys.path.insert(0, str(Path(__file__).parent / "src"))
 
@@ -47,7 +48,11 @@ KNOWN = {
 
 EVENTS = ("connected", "disconnected", "acquired", "acquire_failed", "released")
 
+# How many released tickets are kept. With all of them, garbage collection would stall a long run.
+RELEASED_COUNT_MAX = 1000
+
 Options = dict[str, str]
+T = TypeVar("T")
 
 
 class BadCommandError(Exception):
@@ -199,13 +204,28 @@ def pairs_outcome(tag: str, options: Options, failed: int, began: int, waits: li
     return f"{tag} pairs count={options['count']} failed={failed} {times}"
 
 
+class Tickets(dict[str, T]):
+    """The tickets, by the tags of their acquires."""
+
+    def __init__(self) -> None:
+        super().__init__()
+        self.released: deque[str] = deque()
+
+    def for_release(self, tag: str) -> T:
+        """Return a ticket, and forget one that was released long ago."""
+        self.released.append(tag)
+        if len(self.released) > RELEASED_COUNT_MAX:
+            self.pop(self.released.popleft(), None)
+        return self[tag]
+
+
 class AsyncDriver:
     """Drives AsyncBroker."""
 
     def __init__(self) -> None:
         self.brokers: dict[str, ticketing.AsyncBroker] = {}
         self.tasks: dict[str, asyncio.Task[None]] = {}
-        self.tickets: dict[str, ticketing.AsyncTicket] = {}
+        self.tickets: Tickets[ticketing.AsyncTicket] = Tickets()
         self.listeners: dict[str, Counter | None] = {}
 
     async def run(self) -> None:
@@ -280,7 +300,7 @@ class AsyncDriver:
         return granted(tag, self.tickets[tag])
 
     async def release(self, tag: str, options: Options) -> str:
-        released = await self.tickets[options["ticket"]].release()
+        released = await self.tickets.for_release(options["ticket"]).release()
         return f"{tag} {'released' if released else 'not-held'}"
 
     async def close(self, tag: str, options: Options) -> str:
@@ -316,7 +336,7 @@ class BlockingDriver:
     def __init__(self) -> None:
         self.brokers: dict[str, ticketing.Broker] = {}
         self.cancellations: dict[str, ticketing.Cancellation] = {}
-        self.tickets: dict[str, ticketing.Ticket] = {}
+        self.tickets: Tickets[ticketing.Ticket] = Tickets()
         self.listeners: dict[str, Counter | None] = {}
 
     def run(self) -> None:
@@ -362,6 +382,7 @@ class BlockingDriver:
         except Exception as error:
             print(f"{tag}: {error!r}", file=sys.stderr)
             write(failure(tag, error, options.get("explain") == "yes"))
+        self.cancellations.pop(tag, None)
 
     def ready(self, tag: str, options: Options) -> str:
         self.brokers[options["broker"]].ready(int(options["timeout_ms"]) / 1000)
@@ -384,7 +405,7 @@ class BlockingDriver:
         return granted(tag, self.tickets[tag])
 
     def release(self, tag: str, options: Options) -> str:
-        released = self.tickets[options["ticket"]].release()
+        released = self.tickets.for_release(options["ticket"]).release()
         return f"{tag} {'released' if released else 'not-held'}"
 
     def close(self, tag: str, options: Options) -> str:

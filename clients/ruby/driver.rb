@@ -24,6 +24,8 @@ class Driver
   }.freeze
   # These commands end before the next one is read.
   SYNCHRONOUS = %w[open cancel drop].freeze
+  # How many released tickets are kept. With all of them, garbage collection would stall a long run.
+  RELEASED_COUNT_MAX = 1000
 
   # Counts events.
   class Counter < Ticketing::Listener
@@ -48,6 +50,7 @@ class Driver
     @counters = {}
     @threads = {}
     @tickets = {}
+    @released = []
     @output = Mutex.new
   end
 
@@ -78,6 +81,7 @@ class Driver
         text = outcome(tag, options) do
           Thread.handle_interrupt(Ticketing::CancelledError => :on_blocking, &work)
         end
+        @threads.delete(tag)
         print_line(text)
       end
       thread.tap { thread.report_on_exception = false }
@@ -195,7 +199,9 @@ class Driver
   end
 
   def release(_tag, options)
-    @tickets.fetch(options.fetch("ticket")).release ? "released" : "not-held"
+    tag = options.fetch("ticket")
+    @tickets.delete(@released.shift) if @released.push(tag).size > RELEASED_COUNT_MAX
+    @tickets.fetch(tag).release ? "released" : "not-held"
   end
 
   def lease_end(_tag, options)
