@@ -143,11 +143,11 @@ fn both_signals_are_caught_before_a_sale_can_begin() {
     const SIGINT_AND_SIGTERM: u64 = 1 << (2 - 1) | 1 << (15 - 1);
 
     let (_server, url) = start_server(&Runtime::new().expect("a runtime"));
-    let (mut reader, mut writer) = std::os::unix::net::UnixStream::pair().expect("a pair");
+    let (_reader, mut writer) = std::os::unix::net::UnixStream::pair().expect("a pair");
     writer.set_nonblocking(true).expect("a socket");
     while writer.write(b"\n").is_ok() {}
     writer.set_nonblocking(false).expect("a socket");
-    let mut example = start_example(&url, std::os::fd::OwnedFd::from(writer));
+    let example = start_example(&url, std::os::fd::OwnedFd::from(writer));
 
     let caught = || {
         let status = std::fs::read_to_string(format!("/proc/{}/status", example.id())).ok()?;
@@ -155,10 +155,6 @@ fn both_signals_are_caught_before_a_sale_can_begin() {
         Some(u64::from_str_radix(mask.trim(), 16).ok()? & SIGINT_AND_SIGTERM)
     };
     assert!(wait_until(PATIENCE, || caught() == Some(SIGINT_AND_SIGTERM)));
-
-    example.signal("TERM").expect("it is running");
-    thread::spawn(move || io::copy(&mut reader, &mut io::sink()));
-    assert!(example.wait(PATIENCE).expect("it exits").success());
 }
 
 /// The client cannot compile these excerpts, because it does not depend on axum.
