@@ -5,8 +5,7 @@ set -euo pipefail
 export LC_ALL=C
 release=${1:?usage: released-api.sh COMMIT}
 
-# 0.1.13 also has listings of crates that aren't meant for other programs.
-if ! listings=$(git ls-tree -r --name-only "$release" | grep 'public-api\.txt$' | grep -vE '/(auth|server|wire-codec)-public-api'); then
+if ! listings=$(git ls-tree -r --name-only "$release" | grep 'public-api\.txt$'); then
   echo "error: found no listings in commit $release; use a clone with the whole history (git fetch --unshallow)" >&2
   exit 1
 fi
