@@ -50,6 +50,8 @@ class Case(NamedTuple):
     # Those processes lose their directories. So the next ones get the locks as a snapshot.
     is_replaced: bool = False
     is_durable: bool = False
+    # The server has no settings for its state, and uses its default directory.
+    is_default: bool = False
 
 
 CASES = {
@@ -57,6 +59,8 @@ CASES = {
     "single-killed": Case(1, signal.SIGKILL, 250),
     "single-stopped-ahead": Case(1, signal.SIGTERM, 2, FUTURE),
     "single-killed-ahead": Case(1, signal.SIGKILL, 2, FUTURE),
+    "single-default-stopped": Case(1, signal.SIGTERM, 250, is_default=True),
+    "single-default-killed": Case(1, signal.SIGKILL, 250, is_default=True),
     "single-durable-stopped": Case(1, signal.SIGTERM, 250, is_durable=True),
     "single-durable-killed": Case(1, signal.SIGKILL, 250, is_durable=True),
     "single-durable-killed-after-restarts": Case(
@@ -137,6 +141,7 @@ def run(server: str, case: Case, home: Path) -> dict[str, Any]:
     identity = new_identity(server, clients, peers) if case.node_count > 1 else {}
     shared = {name: value for name, value in identity.items() if name.startswith("TICKETING_")}
     with ExitStack() as stack:
+        temporary = stack.enter_context(tempfile.TemporaryDirectory())
         nodes, settings = [], []
         for slot, address in enumerate(clients):
             variables = shared | (fake_clock(case.clock) if case.clock else {})
@@ -145,10 +150,12 @@ def run(server: str, case: Case, home: Path) -> dict[str, Any]:
             variables |= {
                 "TICKETING_LISTEN": address,
                 "TICKETING_LONG_HOLDS": "true",
-                "TICKETING_ON_MISSING_STATE": "grant",
-                "TICKETING_STATE_DIR": str(home / str(slot)),
                 "TICKETING_ADMIN_SOCKET": str(home / f"{slot}.admin"),
+                "TMPDIR": temporary,
             }
+            if not case.is_default:
+                variables["TICKETING_ON_MISSING_STATE"] = "grant"
+                variables["TICKETING_STATE_DIR"] = str(home / str(slot))
             nodes.append(stack.enter_context(running(server, variables)))
             settings.append(variables)
         holder = stack.enter_context(multiprocessing.Pool(1))
@@ -169,6 +176,9 @@ def run(server: str, case: Case, home: Path) -> dict[str, Any]:
         for node in nodes:
             if node.wait(PATIENCE_SECONDS) != (-case.end if case.end == signal.SIGKILL else 0):
                 sys.exit(f"a server has ended with code {node.returncode}")
+        if case.is_default:
+            [directory] = Path(temporary).glob("ticketing-*/*.state")
+            directory.rename(home / "0")
     if case.is_replaced:
         for slot in range(case.node_count):
             snapshots = home.glob(f"{slot}/snapshot-*")
