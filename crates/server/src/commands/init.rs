@@ -1,25 +1,19 @@
 //! `ticketing-server init`: writes the first record into a single server's state directory.
 
-use crate::clock::{Clock, unique_unix_millisecond};
 use crate::commands::output::{print, print_warnings};
 use crate::config::Settings;
+use crate::lifecycle::plan::single::decide;
+use crate::lifecycle::state_choice::StateChoice;
+use crate::lifecycle::survey::{self, SavedLocks};
 use crate::os::files::STATE_DIRECTORY_REFUSAL;
 use crate::os::system::become_owner;
-use crate::storage::directory::{Origin, StateError};
-use crate::storage::durable::without_log;
-use crate::storage::foreign::{ForeignLocks, later_cluster_token};
-use crate::storage::node_files::Names;
-use crate::storage::single::{Predecessor, RunEnd, StateDir};
-use crate::storage::start::Start;
+use crate::storage::directory::Origin;
+use crate::storage::single::StateDir;
 use std::error::Error;
 use std::path::Path;
 use std::process::ExitCode;
 use std::time::Duration;
 use ticketing_auth::visible_path;
-use ticketing_engine::requests::Persisted;
-
-/// The hash seed for loading saved locks. A fixed seed is enough, because that table is read once.
-const HASH_SEED: [u8; 16] = [0; 16];
 
 #[derive(clap::Args)]
 pub(crate) struct Arguments {
@@ -41,21 +35,22 @@ pub(crate) fn run(arguments: &Arguments, settings: &Settings) -> Result<ExitCode
         )
     })?;
 
-    let opened = StateDir::open(&path, Origin::Setting, HASH_SEED, Clock::start().now());
-    let (state, own) = opened.map_err(|error| error.located(&path))?;
-    let wait = if arguments.wait {
-        write_record(&state, Some(unknown_locks(&state, own)?))?
-    } else if StateDir::is_new(&path) {
-        write_record(&state, None)?
-    } else if later_cluster_token(&path).is_some() {
-        // The record is from before the directory became a node's, and a start deals with both.
-        let foreign = ForeignLocks::of_single(&path).map(|(foreign, _)| foreign.time_left);
-        foreign.max(own.map(|run| run.lease_time_left)).unwrap_or_default()
-    } else {
-        return Err(has_record(shown).into());
-    };
+    let state = StateDir::open(&path, Origin::Setting).map_err(|error| error.located(&path))?;
+    let locks = if arguments.wait { SavedLocks::Discard } else { SavedLocks::Skip };
+    let facts = survey::of_single(&StateChoice::for_init(settings, path.clone()), locks);
+    let facts = facts.map_err(|error| error.located(&path))?;
 
-    print(&describe(shown, wait))?;
+    // A record from before the directory became a node's stays, because a start deals with both.
+    let keeps_record = facts.own.is_some() && !arguments.wait;
+    if keeps_record && facts.cluster.is_none() {
+        return Err(has_record(shown).into());
+    }
+    let plan = decide(facts)?;
+    if !keeps_record {
+        state.write_running(plan.record()).map_err(|error| error.located(&path))?;
+    }
+
+    print(&describe(shown, plan.previous.lease_time_left))?;
     Ok(ExitCode::SUCCESS)
 }
 
@@ -68,31 +63,6 @@ fn directory(settings: &Settings) -> Result<&Path, &'static str> {
     }
     let unset = "TICKETING_STATE_DIR: not set; pass the server's directory with --state-dir";
     settings.state_dir.as_deref().ok_or(STATE_DIRECTORY_REFUSAL.unwrap_or(unset))
-}
-
-/// Keeps only the fencing tokens of the directory's `own` last run, and assumes that any key may be
-/// held for the longest lease.
-fn unknown_locks(state: &StateDir, own: Option<Predecessor>) -> Result<Predecessor, StateError> {
-    let token_ceiling = own.as_ref().map_or(0, |run| run.persisted.token_ceiling);
-    let is_in_log = own.is_some_and(|run| run.end == RunEnd::InLog);
-    if is_in_log || token_ceiling == 0 && Names::single(state.path()).has_marker() {
-        return without_log(state, token_ceiling);
-    }
-    Ok(Predecessor::without_locks(token_ceiling))
-}
-
-/// Records a run that has ended without saving its locks, with the leases and tokens of `own` and
-/// of any cluster that has used the directory since. Returns how long the next start will wait.
-fn write_record(state: &StateDir, own: Option<Predecessor>) -> Result<Duration, Box<dyn Error>> {
-    let path = state.path();
-    let foreign = ForeignLocks::of_single(path).map(|(foreign, _)| foreign.time_left);
-    let token_last = later_cluster_token(path).unwrap_or(0);
-    let run = Predecessor::after_cluster(own, foreign.unwrap_or_default(), token_last);
-
-    let token_ceiling = Start::after(Some(&run), unique_unix_millisecond())?.token_floor;
-    let written = state.write_running(Persisted { token_ceiling, ..run.persisted });
-    written.map_err(|error| error.located(path))?;
-    Ok(run.lease_time_left)
 }
 
 fn has_record(path: &Path) -> String {

@@ -3,11 +3,14 @@
 //! It finds every reason for which `Server::bind` would fail, except too little memory for the
 //! previous run's locks, and problems that only show up when the log is read.
 
-use super::node;
-use super::state_choice::{StateChoice, describe_unusable, describe_wait};
+use super::plan::node;
+use super::plan::single::{self, Remark};
+use super::start_error::StartError;
+use super::state_choice::StateChoice;
+use super::survey::{self, SavedLocks};
 use crate::admin::server as admin;
 use crate::clock::unix_milliseconds;
-use crate::config::{ClusterConfig, ClusterError, ConfigError, OnMissingState, Settings};
+use crate::config::{ClusterConfig, ClusterError, ConfigError, Settings};
 use crate::credentials::{
     Files, applications, client_tls, client_tokens, combine, operator_tokens, peer_tls, peer_tokens,
 };
@@ -16,18 +19,13 @@ use crate::network::transport::listener;
 use crate::network::transport::occupant::Occupant;
 use crate::os::admin_socket;
 use crate::os::calendar::date_and_time;
-use crate::os::files::STATE_DIRECTORY_REFUSAL;
 use crate::os::open_files::ConnectionLimits;
 use crate::raise_file_limit;
 use crate::storage::default_place;
-use crate::storage::directory::{Origin, StateError, check_state_dir};
-use crate::storage::durable::check_log_version;
-use crate::storage::foreign::{ForeignLocks, other_slot_warning};
-use crate::storage::grant_file::GrantFile;
+use crate::storage::directory::{StateError, check_state_dir};
+use crate::storage::foreign::other_slot_warning;
 use crate::storage::lock::is_in_use;
 use crate::storage::node_files::Names;
-use crate::storage::single::{StateDir, check_versions};
-use crate::storage::start::Start;
 use std::ffi::OsString;
 use std::fmt::Display;
 use std::path::Path;
@@ -57,11 +55,11 @@ pub(crate) fn check(
     let mut findings = Findings { warnings: settings.warnings(), ..Findings::default() };
     findings.faults.extend(config_faults.iter().map(ToString::to_string));
     findings.check(settings.check_openness());
-    let choice = findings.choose_state(settings);
+    let choice = choose_state(settings);
     findings.check_cluster(settings, dropped);
     findings.check_credentials(settings);
 
-    let state_dir = choice.directory.as_deref().filter(|_| STATE_DIRECTORY_REFUSAL.is_none());
+    let state_dir = choice.directory.as_deref();
     let is_usable = state_dir.is_some_and(|path| findings.check(check_state_dir(path)).is_some());
     let is_state_used = is_usable && state_dir.is_some_and(is_in_use);
     let is_running = findings.check_addresses(settings, is_state_used);
@@ -72,23 +70,22 @@ pub(crate) fn check(
         findings.faults.push(StateError::InUse(path.to_owned()).describe(choice.origin));
     }
 
-    if settings.cluster_id.is_none() {
-        match state_dir {
-            Some(path) if is_usable => {
-                findings.check_record(settings, &choice, path, is_state_used)
-            }
-            None if choice.on_missing == OnMissingState::Wait => {
-                findings.notes.push(describe_wait(settings));
-            }
-            _ => {}
-        }
-        if !state_dir.is_some_and(StateDir::has_state) {
-            findings.check(Start::after(None, unix_milliseconds()));
-        }
+    if settings.cluster_id.is_none() && (is_usable || state_dir.is_none()) {
+        findings.check_single(&choice, is_state_used);
     }
 
     findings.check_file_limit(settings);
     findings
+}
+
+/// The choice that a start would make, which gives up a default directory that it can't use.
+fn choose_state(settings: &Settings) -> StateChoice {
+    let choice = StateChoice::of(settings);
+    let Some(path) = choice.default_directory() else { return choice };
+    match (default_place::check_usable(path), check_state_dir(path)) {
+        (Err(error), _) | (_, Err(StateError::Io(_, error))) => choice.without_directory(&error),
+        _ => choice,
+    }
 }
 
 impl Findings {
@@ -96,53 +93,19 @@ impl Findings {
         result.map_err(|error| self.faults.push(error.to_string())).ok()
     }
 
-    /// The choice that a start would make, which gives up a default directory that it can't use.
-    fn choose_state(&mut self, settings: &Settings) -> StateChoice {
-        if settings.cluster_id.is_some() {
-            return StateChoice { directory: settings.state_dir.clone(), ..StateChoice::WAIT };
-        }
-
-        let choice = StateChoice::of(settings);
-        self.warnings.extend(choice.warning(settings).map(str::to_owned));
-        let Some(path) = choice.default_directory() else { return choice };
-        let error = match (default_place::check_usable(path), check_state_dir(path)) {
-            (Err(error), _) | (_, Err(StateError::Io(_, error))) => error,
-            _ => return choice,
-        };
-        self.warnings.push(describe_unusable(path, &error));
-        StateChoice::WAIT
-    }
-
-    /// Checks what a single server would find in its directory, which is at `path` and usable.
-    fn check_record(
-        &mut self,
-        settings: &Settings,
-        choice: &StateChoice,
-        path: &Path,
-        is_used: bool,
-    ) {
-        self.check(check_versions(path).map_err(|error| error.describe(choice.origin)));
-        if settings.durable {
-            self.check(check_log_version(path));
-        } else if StateDir::is_in_log(path) && is_used {
-            self.warnings.push(DURABLE_OFF_WARNING.into());
-        } else if StateDir::is_in_log(path) {
-            self.faults.push(StateError::InLog(path.to_owned()).describe(choice.origin));
-        }
-
-        match (choice.on_missing, StateDir::is_new(path)) {
-            (OnMissingState::Refuse, true) => {
-                return self.faults.push(StateError::no_record(path).to_string());
+    /// Makes a single server's plan. If a server is running, its directory `is_used`.
+    fn check_single(&mut self, choice: &StateChoice, is_used: bool) {
+        let facts = survey::of_single(choice, SavedLocks::Skip).map_err(StartError::State);
+        match facts.and_then(single::decide) {
+            Ok(plan) => plan.remarks.into_iter().for_each(|remark| match remark {
+                Remark::Warning(text) => self.warnings.push(text),
+                Remark::NoRecord(text) | Remark::Note(text) => self.notes.push(text),
+            }),
+            Err(StartError::State(StateError::InLog(_))) if is_used => {
+                self.warnings.push(DURABLE_OFF_WARNING.into());
             }
-            (OnMissingState::Wait, true) => self.notes.push(describe_wait(settings)),
-            (OnMissingState::Wait, false) => self.notes.push(StateDir::describe_unused_wait(path)),
-            (OnMissingState::Grant, true) if choice.origin == Origin::Setting => {
-                self.notes.push(StateDir::describe_new(path));
-            }
-            _ => {}
-        }
-        if let Some((foreign, _)) = ForeignLocks::of_single(path) {
-            self.warnings.push(foreign.to_string());
+            Err(StartError::State(error)) => self.faults.push(error.describe(choice.origin)),
+            Err(error) => self.faults.push(error.to_string()),
         }
     }
 
@@ -153,15 +116,7 @@ impl Findings {
         {
             self.check_window(settings, &config);
             self.warnings.extend(settings.slot_warnings());
-            if let Some(path) = settings.state_dir.as_deref().filter(|path| path.is_dir()) {
-                self.check(Names::new(path, &config.fingerprint()).check_version());
-                // Check the state files' types first, because opening a named pipe would block.
-                if check_state_dir(path).is_ok() {
-                    let foreign = self.check(ForeignLocks::of_node(path, &config)).flatten();
-                    self.warnings.extend(foreign.map(|foreign| foreign.to_string()));
-                    self.warnings.extend(other_slot_warning(path, &config));
-                }
-            }
+            self.check_node(settings, &config);
         }
 
         for name in missing {
@@ -172,16 +127,23 @@ impl Findings {
         }
     }
 
+    fn check_node(&mut self, settings: &Settings, config: &ClusterConfig) {
+        if let Some(path) = &settings.state_dir {
+            // Check the state files' types first, because opening a named pipe would block.
+            if check_state_dir(path).is_err() {
+                return;
+            }
+            self.check(Names::new(path, &config.fingerprint()).check_version());
+            self.warnings.extend(other_slot_warning(path, config));
+        }
+        let plan = self.check(survey::of_node(settings, config).and_then(node::decide));
+        self.warnings.extend(plan.into_iter().flat_map(|plan| plan.warnings));
+    }
+
     /// Adds a note if the bootstrap window has ended and this node has no record of being a member.
     /// It can then only join a running cluster, which is fine unless the other nodes are new too.
-    /// Within the window, warns if a bootstrap would have to wait.
     fn check_window(&mut self, settings: &Settings, config: &ClusterConfig) {
         let is_over = !config.id.may_bootstrap(unix_milliseconds() / 1_000);
-        if !is_over && settings.state_dir.is_none() {
-            let file = GrantFile::of(&config.fingerprint());
-            self.warnings.extend(node::describe_unusable(&file));
-        }
-
         let directory = settings.state_dir.as_deref();
         let was_member =
             directory.is_some_and(|path| Names::new(path, &config.fingerprint()).has_marker());

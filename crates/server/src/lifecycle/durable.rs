@@ -3,9 +3,12 @@
 
 use super::engine_settings::{engine_settings, random};
 use super::node::open_settings;
+use super::plan::single::{Plan, decide};
 use super::single::{open_state, report};
 use super::start_error::StartError;
-use crate::clock::{Clock, unique_unix_millisecond, unix_milliseconds};
+use super::state_choice::StateChoice;
+use super::survey::{self, SavedLocks};
+use crate::clock::{Clock, unix_milliseconds};
 use crate::config::Settings;
 use crate::driver::Shared;
 use crate::driver::disk::node::NodeDisk;
@@ -14,19 +17,17 @@ use crate::driver::node::SharedNode;
 use crate::limits::{DISK_REPORT_PAUSE, HAND_OVER_PAUSE, HAND_OVER_TIME_MAX, SAVE_TIME_MAX};
 use crate::log_targets;
 use crate::monitoring::change_log::ChangeLog;
-use crate::storage::directory::{Origin, StateError};
-use crate::storage::durable::{DurableFiles, explain, without_log};
+use crate::storage::directory::StateError;
+use crate::storage::durable::{DurableFiles, explain};
 use crate::storage::single::{Displacement, Predecessor, RunEnd};
-use crate::storage::start::Start;
 use std::path::Path;
 use std::sync::Arc;
-use std::time::Duration;
 use ticketing_engine::cluster::disk::{self, Finding, Inheritance, OpenError, StartupState, Store};
 use ticketing_engine::cluster::membership::slot_history::BootstrapSettings;
 use ticketing_engine::cluster::node::{Node, NodeEvent, NodeSettings};
 use ticketing_engine::peer::ids::Incarnation;
-use ticketing_engine::requests::{Engine, EngineSettings, Persisted};
-use ticketing_lock_core::{Instant, LockTable};
+use ticketing_engine::requests::{Engine, EngineSettings};
+use ticketing_lock_core::{Instant, Loader, LockTable};
 use tokio::time;
 use tracing::{Level, error, info, warn};
 
@@ -56,23 +57,23 @@ pub(crate) fn durable_server(
     };
     let node = NodeSettings { bootstrap, table, hash_seed, seed: 0 };
 
-    let opening = Opening { settings, path, node, log_id: random()?, now };
+    let opening = Opening { choice: StateChoice::of(settings), path, node, log_id: random()?, now };
     let (mut store, startup) = opening.resume_or_create()?;
 
     let mut engine =
         Engine::over(Node::restart(node, startup, now), connection_count_max, in_flight_count_max);
     engine.allow_long_holds(settings.long_holds);
-    store.files_mut().use_log(engine.table().token_last()).map_err(StartError::State)?;
+    store.files_mut().use_log(engine.table().token_last())?;
 
     let shared = SharedNode::new(engine, clock, None);
     let displacement = store.files_mut().state().displacement();
-    let thread = NodeDisk::start(store, &shared).map_err(StartError::State)?;
+    let thread = NodeDisk::start(store, &shared)?;
     Ok((shared, DurableDisk { thread, displacement }))
 }
 
 /// The parameters for opening a durable server's state directory.
 struct Opening<'a> {
-    settings: &'a Settings,
+    choice: StateChoice,
     path: &'a Path,
     node: NodeSettings,
     log_id: [u8; 32],
@@ -81,10 +82,9 @@ struct Opening<'a> {
 
 impl Opening<'_> {
     fn resume_or_create(&self) -> Result<(Store<DurableFiles>, StartupState), StartError> {
-        let (state, mut predecessor) =
-            open_state(self.settings, self.path, self.node.hash_seed, self.now)?;
-        let mut files = DurableFiles::new(state).map_err(StartError::State)?;
-        if let Some(in_log) = predecessor.as_mut().filter(|known| known.end == RunEnd::InLog) {
+        let mut files = DurableFiles::new(open_state(&self.choice, self.path)?)?;
+        let mut plan = self.plan(SavedLocks::Load(Loader::new(self.node.hash_seed, self.now)))?;
+        if plan.previous.end == RunEnd::InLog {
             let (store, startup) = self.open(files).map_err(|error| self.start_error(error))?;
             let reason = match startup.finding {
                 Finding::Resumed { grant_count } => {
@@ -105,11 +105,10 @@ impl Opening<'_> {
                 "TICKETING_STATE_DIR is damaged, so the locks of the last run are lost"
             );
             files = store.into_files();
-            let token_floor = in_log.persisted.token_ceiling;
-            *in_log = without_log(files.state(), token_floor).map_err(StartError::State)?;
+            plan = self.plan(SavedLocks::Discard)?;
         }
 
-        let files = self.write_new_log(files, predecessor)?;
+        let files = self.write_new_log(files, plan)?;
         match self.open(files) {
             Ok(opened) if matches!(opened.1.finding, Finding::Resumed { .. }) => Ok(opened),
             Ok(_) => {
@@ -122,44 +121,34 @@ impl Opening<'_> {
         }
     }
 
+    fn plan(&self, locks: SavedLocks) -> Result<Plan, StartError> {
+        decide(survey::of_single(&self.choice, locks)?).inspect(report)
+    }
+
     fn open(&self, files: DurableFiles) -> Result<(Store<DurableFiles>, StartupState), OpenError> {
         disk::open(files, &open_settings(&self.node, self.log_id), self.now)
     }
 
     /// Writes a new log from the previous run's state. The log only supersedes that state once
     /// `use_log` is called.
-    fn write_new_log(
-        &self,
-        files: DurableFiles,
-        predecessor: Option<Predecessor>,
-    ) -> Result<DurableFiles, StartError> {
-        let start = Start::after(predecessor.as_ref(), unique_unix_millisecond());
-        let start = start.map_err(StartError::Clock)?;
-        report(&start, predecessor.as_ref(), Origin::Setting);
-        let persisted =
-            Persisted { token_ceiling: start.token_floor, ..start.persisted(predecessor.as_ref()) };
-        let (end, table, lease_time_left) = match predecessor {
-            Some(run) => (Some(run.end), run.table, run.lease_time_left),
-            None => (None, None, Duration::ZERO),
-        };
-
+    fn write_new_log(&self, files: DurableFiles, plan: Plan) -> Result<DurableFiles, StartError> {
         // Sync `state` before replacing the log. Otherwise a power cut could revert it to version 3
         // ("the locks are in the log") while the log is only half written.
         let state = files.state();
-        let synced = match end {
-            Some(RunEnd::Stopped) => state.sync_stopped(),
-            _ => state.write_running(persisted),
-        };
-        synced.map_err(StartError::State)?;
+        match plan.previous.end {
+            RunEnd::Stopped => state.sync_stopped()?,
+            _ => state.write_running(plan.record())?,
+        }
 
+        let Predecessor { table, lease_time_left, .. } = plan.previous;
         // Fencing tokens start from the wall clock. If they are ahead, give it up to 64 ms to catch
         // up. Sleep here, because the log's wait for old leases is rounded up to whole seconds.
-        std::thread::sleep(start.wait.saturating_sub(lease_time_left));
+        std::thread::sleep(plan.wait.saturating_sub(lease_time_left));
 
         let inheritance = Inheritance {
             clients: table.as_ref().map(|_| state.clients()).unwrap_or_default(),
             table: table.unwrap_or_else(|| LockTable::new(self.node.hash_seed, self.node.table)),
-            token_floor: start.token_floor,
+            token_floor: plan.token_floor,
             lease_time_left,
         };
         disk::write_new_log(files, &open_settings(&self.node, self.log_id), inheritance, self.now)

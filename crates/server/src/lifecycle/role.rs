@@ -32,7 +32,7 @@ use std::time::Duration;
 use ticketing_auth::SINGLE_FINGERPRINT;
 use ticketing_engine::cluster::disk::foreign::lease_time_left;
 use ticketing_engine::cluster::membership::slot_history::BootstrapSettings;
-use ticketing_engine::cluster::node::{Exit, Node, NodeSettings};
+use ticketing_engine::cluster::node::{Exit, NodeSettings};
 use ticketing_engine::peer::ids::Incarnation;
 use ticketing_engine::requests::{Engine, EngineSettings};
 use ticketing_lock_core::Instant;
@@ -363,16 +363,7 @@ fn cluster_node(
             "running without a state directory, so locks are only kept in memory"
         );
     }
-    let (mut locks, store) = match &settings.state_dir {
-        None => (Node::new(node_settings, now), None),
-        Some(path) => {
-            let restarted = node::restart(path, &config, node_settings, random()?, now);
-            restarted.map(|(locks, store)| (locks, Some(store))).map_err(StartError::State)?
-        }
-    };
-
-    let needs_file = settings.state_dir.is_none() && is_in_window && !settings.is_dev;
-    let grant_file = node::guard_bootstrap(&mut locks, &config, needs_file);
+    let (locks, store, grant_file) = node::start(settings, &config, node_settings, now)?;
 
     let mut engine = Engine::over(locks, connection_count_max, in_flight_count_max);
     engine.allow_long_holds(settings.long_holds);

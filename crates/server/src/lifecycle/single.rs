@@ -1,24 +1,23 @@
 //! The engine of a single server, and what it takes over from its predecessor.
 
 use super::engine_settings::engine_settings;
+use super::plan::single::{Plan, Remark, decide};
 use super::start_error::StartError;
-use super::state_choice::{StateChoice, describe_unusable, describe_wait};
-use crate::clock::{Clock, unique_unix_millisecond};
-use crate::config::{OnMissingState, Settings};
+use super::state_choice::StateChoice;
+use super::survey::{self, SavedLocks};
+use crate::clock::Clock;
+use crate::config::Settings;
 use crate::driver::Shared;
 use crate::driver::disk::single::Disk;
 use crate::driver::engines::Engines;
+use crate::limits::TOKEN_BLOCK_SIZE;
 use crate::log_targets;
 use crate::storage::directory::{Origin, StateError, check_state_dir};
-use crate::storage::durable::without_log;
-use crate::storage::foreign::ForeignLocks;
-use crate::storage::node_files::Names;
-use crate::storage::single::{Predecessor, RunEnd, StateDir};
-use crate::storage::start::Start;
+use crate::storage::single::{RunEnd, StateDir};
 use std::path::Path;
 use std::sync::Arc;
-use ticketing_engine::requests::{Clients, Engine, Persisted};
-use ticketing_lock_core::Instant;
+use ticketing_engine::requests::{Engine, Persisted};
+use ticketing_lock_core::Loader;
 use tokio::time;
 use tracing::{error, info, warn};
 
@@ -35,24 +34,11 @@ pub(super) struct SingleServer {
 /// previous run's saved locks, so no later process can take them over again.
 pub(super) fn single_server(settings: &Settings, clock: Clock) -> Result<SingleServer, StartError> {
     let choice = StateChoice::of(settings);
-    if let Some(warning) = choice.warning(settings) {
-        warn!(target: log_targets::SINGLE_START, "{warning}");
-    }
-    if choice.forgets_locks() {
-        info!(
-            target: log_targets::SINGLE_START,
-            "running without a state directory, so all keys are free"
-        );
-    }
-
-    match (start_with(settings, &choice, clock), choice.default_directory()) {
-        (Err(StartError::State(StateError::Io(_, error))), Some(directory)) => {
-            warn!(target: log_targets::SINGLE_START, "{}", describe_unusable(directory, &error));
-            // The next start may find the directory usable, and take it for a first start.
-            let started = start_with(settings, &StateChoice::WAIT, clock)?;
-            Ok(SingleServer { forgets_locks: true, ..started })
+    match (start_with(settings, &choice, clock), choice.origin) {
+        (Err(StartError::State(StateError::Io(_, error))), Origin::Default) => {
+            start_with(settings, &choice.without_directory(&error), clock)
         }
-        (Err(StartError::State(error)), Some(_)) => Err(StartError::DefaultState(error)),
+        (Err(StartError::State(error)), Origin::Default) => Err(StartError::DefaultState(error)),
         (started, _) => started,
     }
 }
@@ -63,102 +49,40 @@ fn start_with(
     clock: Clock,
 ) -> Result<SingleServer, StartError> {
     let mut engine_settings = engine_settings(settings, clock.now())?;
-    let (state, mut predecessor) = match &choice.directory {
-        None => (None, assumed_predecessor(settings, choice)),
-        Some(path) => {
-            let (state, predecessor) =
-                open_state(settings, path, engine_settings.hash_seed, clock.now())?;
-            (Some(state), predecessor)
-        }
-    };
+    let state = choice.directory.as_deref().map(|path| open_state(choice, path)).transpose()?;
+    let loader = Loader::new(engine_settings.hash_seed, clock.now());
+    let plan = decide(survey::of_single(choice, SavedLocks::Load(loader))?)?;
+    report(&plan);
 
-    let start =
-        Start::after(predecessor.as_ref(), unique_unix_millisecond()).map_err(StartError::Clock)?;
-    report(&start, predecessor.as_ref(), choice.origin);
-    engine_settings.token_floor = start.token_floor;
-    engine_settings.active_from = clock.now().after(start.wait);
-
-    let has_locks = predecessor.as_ref().is_some_and(|predecessor| predecessor.table.is_some());
-    let clients = match &state {
-        Some(state) if has_locks => state.clients(),
-        _ => Clients::default(),
-    };
-    let disk = match state {
-        None => None,
-        Some(state) => {
-            let persisted = start.persisted(predecessor.as_ref());
-            state.begin(persisted).map_err(StartError::State)?;
-            // Start with no tokens to hand out, so that nothing is granted until the limits are on
-            // disk.
-            engine_settings.persisted = Persisted { token_ceiling: start.token_floor, ..persisted };
-            Some(Disk::start(state, persisted).map_err(StartError::State)?)
-        }
-    };
-
-    let mut engine = match predecessor.as_mut().and_then(|predecessor| predecessor.table.take()) {
-        Some(table) => Engine::continuing(&engine_settings, table, clients),
+    engine_settings.token_floor = plan.token_floor;
+    engine_settings.active_from = clock.now().after(plan.wait);
+    if state.is_some() {
+        // Start with no tokens to hand out, so that nothing is granted until the limits are on disk.
+        engine_settings.persisted = plan.record();
+    }
+    let first = Persisted { token_ceiling: plan.token_floor + TOKEN_BLOCK_SIZE, ..plan.record() };
+    let mut engine = match plan.previous.table.zip(state.as_ref()) {
+        Some((table, state)) => Engine::continuing(&engine_settings, table, state.clients()),
         None => Engine::new(&engine_settings),
     };
     engine.allow_long_holds(settings.long_holds);
+
+    let disk = state.map(|state| state.begin(first).and_then(|()| Disk::start(state, first)));
+    let disk = disk.transpose()?;
     let mut shared = Shared::new(Engines::Single(Box::new(engine)), clock);
     shared.directory = choice.origin;
-    Ok(SingleServer { shared: Arc::new(shared), disk, forgets_locks: choice.forgets_locks() })
+    Ok(SingleServer { shared: Arc::new(shared), disk, forgets_locks: plan.forgets_locks })
 }
 
-/// Opens and locks the state directory, and reads the previous run's state without modifying it.
-pub(super) fn open_state(
-    settings: &Settings,
-    path: &Path,
-    hash_seed: [u8; 16],
-    now: Instant,
-) -> Result<(StateDir, Option<Predecessor>), StartError> {
-    let choice = StateChoice::of(settings);
+/// Locks the state directory at `path`, unless the server would refuse to start in it.
+pub(super) fn open_state(choice: &StateChoice, path: &Path) -> Result<StateDir, StartError> {
     // Opening would create the directory and its `lock` file, perhaps below a mount point.
-    if choice.on_missing == OnMissingState::Refuse && StateDir::is_new(path) {
+    if choice.origin == Origin::Setting && StateDir::is_new(path) {
         // A directory that we may not read looks new too.
-        check_state_dir(path).map_err(StartError::State)?;
-        return Err(StartError::State(StateError::no_record(path)));
+        check_state_dir(path)?;
+        decide(survey::of_single(choice, SavedLocks::Skip)?)?;
     }
-
-    let (state, mut predecessor) =
-        StateDir::open(path, choice.origin, hash_seed, now).map_err(StartError::State)?;
-
-    let knows_tokens = predecessor.as_ref().is_some_and(|known| known.persisted.token_ceiling > 0);
-    if !knows_tokens && Names::single(path).has_marker() {
-        // Without a valid `state` file, the log may be outdated, so use only its tokens.
-        predecessor = Some(without_log(&state, 0).map_err(StartError::State)?);
-    }
-    if predecessor.is_some() && choice.on_missing == OnMissingState::Wait {
-        info!(target: log_targets::SINGLE_START, "{}", StateDir::describe_unused_wait(path));
-    }
-    predecessor = predecessor.or_else(|| assumed_predecessor(settings, &choice));
-    if predecessor.is_none() && choice.origin == Origin::Setting {
-        warn!(target: log_targets::SINGLE_START, "{}", StateDir::describe_new(path));
-    }
-
-    let is_in_log = predecessor.as_ref().is_some_and(|known| known.end == RunEnd::InLog);
-    if is_in_log && !settings.durable {
-        return Err(StartError::State(StateError::InLog(path.to_owned())));
-    }
-
-    if let Some((foreign, token_last)) = ForeignLocks::of_single(path) {
-        if is_in_log {
-            // Our log is outdated, because a cluster has used the directory after it was written.
-            // Besides, only a new log can begin with a wait for that cluster's leases.
-            predecessor = Some(without_log(&state, 0).map_err(StartError::State)?);
-        }
-        warn!(target: log_targets::SINGLE_START, "{foreign}");
-        predecessor = Some(Predecessor::after_cluster(predecessor, foreign.time_left, token_last));
-    }
-    Ok((state, predecessor))
-}
-
-/// The previous run that a server without a record assumes. `None` if it treats all keys as free.
-fn assumed_predecessor(settings: &Settings, choice: &StateChoice) -> Option<Predecessor> {
-    (choice.on_missing != OnMissingState::Grant).then(|| {
-        warn!(target: log_targets::SINGLE_START, "{}", describe_wait(settings));
-        Predecessor::assumed()
-    })
+    Ok(StateDir::open(path, choice.origin)?)
 }
 
 /// Logs the end of the wait at startup, which is usually for the predecessor's leases.
@@ -173,10 +97,23 @@ pub(crate) async fn report_active(shared: Arc<Shared>) {
     }
 }
 
-pub(super) fn report(start: &Start, predecessor: Option<&Predecessor>, directory: Origin) {
-    let Some(predecessor) = predecessor else { return };
-    let seconds = predecessor.lease_time_left.as_secs_f64();
-    if predecessor.end == RunEnd::Unknown {
+/// Logs the plan and its reasons.
+pub(super) fn report(plan: &Plan) {
+    let Plan { previous, origin: directory, remarks, .. } = plan;
+    for remark in remarks {
+        match remark {
+            Remark::Warning(text) | Remark::NoRecord(text) => {
+                warn!(target: log_targets::SINGLE_START, "{text}");
+            }
+            Remark::Note(text) => info!(target: log_targets::SINGLE_START, "{text}"),
+        }
+    }
+    if previous.end == RunEnd::InLog {
+        return;
+    }
+
+    let seconds = previous.lease_time_left.as_secs_f64();
+    if previous.end == RunEnd::Unknown {
         error!(
             target: log_targets::SINGLE_START,
             seconds,
@@ -189,19 +126,24 @@ pub(super) fn report(start: &Start, predecessor: Option<&Predecessor>, directory
             seconds,
             "not granting locks until leases from the previous run have expired"
         );
+    } else if plan.forgets_locks {
+        info!(
+            target: log_targets::SINGLE_START,
+            "running without a state directory, so all keys are free"
+        );
     }
 
-    if let Some(table) = &predecessor.table {
+    if let Some(table) = &previous.table {
         info!(
             target: log_targets::SINGLE_START,
             locks = table.grant_count(),
             "locks restored from the previous run"
         );
     }
-    if !start.lead.is_zero() {
+    if !plan.lead.is_zero() {
         warn!(
             target: log_targets::SINGLE_START,
-            seconds = start.lead.as_secs_f64(),
+            seconds = plan.lead.as_secs_f64(),
             "fencing tokens are ahead of the system clock, because it was set back or an earlier \
              version crashed; keep {directory}, at least until the clock has caught up"
         );
@@ -216,8 +158,7 @@ mod tests {
     #[test]
     fn a_run_that_ends_before_its_first_write_still_leaves_the_longest_lease() {
         let root = tempfile::tempdir().expect("a directory");
-        let opened = StateDir::open(root.path(), Origin::Setting, [7; 16], Clock::start().now());
-        let (state, _) = opened.expect("a directory of our own");
+        let state = StateDir::open(root.path(), Origin::Setting).expect("a directory of our own");
         let persisted = Persisted { lease_seconds_max: 250, token_ceiling: 1 << 60 };
         state.write_running(persisted).expect("written");
         drop(state);

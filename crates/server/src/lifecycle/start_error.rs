@@ -5,7 +5,6 @@ use crate::config::ConfigError;
 use crate::credentials::CredentialError;
 use crate::network::transport::listener::ListenError;
 use crate::storage::directory::{Origin, StateError};
-use crate::storage::start::ClockError;
 use std::io;
 
 /// Why the server could not start.
@@ -15,9 +14,12 @@ pub enum StartError {
     /// The admin socket cannot be used.
     #[error(transparent)]
     Admin(AdminError),
-    /// The system clock is wrong.
-    #[error(transparent)]
-    Clock(ClockError),
+    /// The system clock shows this implausible Unix time, and no file has the earlier runs' tokens.
+    #[error(
+        "the system clock is wrong ({0} s since 1970), and fencing tokens are derived from it; set \
+         the clock, and start the server only after time synchronisation"
+    )]
+    Clock(u64),
     /// The settings are invalid.
     #[error(transparent)]
     Config(ConfigError),
@@ -37,7 +39,7 @@ pub enum StartError {
     Random,
     /// The state directory cannot be used.
     #[error(transparent)]
-    State(StateError),
+    State(#[from] StateError),
     /// A thread could not be spawned.
     #[error("cannot start a thread: {0}; raise the process limit")]
     Thread(io::Error),

@@ -24,7 +24,9 @@ pub(crate) struct DurableFiles {
 
 impl DurableFiles {
     pub(crate) fn new(state: StateDir) -> Result<Self, StateError> {
-        Ok(Self { log: log_files(&state)?, state, token_floor: 0 })
+        let log = NodeFiles::with_lock(Names::single(state.path()), state.share_lock());
+        let log = log.map_err(|error| StateError::Io(state.path().into(), error))?;
+        Ok(Self { log, state, token_floor: 0 })
     }
 
     pub(crate) const fn state(&self) -> &StateDir {
@@ -39,18 +41,13 @@ impl DurableFiles {
     }
 }
 
-fn log_files(state: &StateDir) -> Result<NodeFiles, StateError> {
-    let files = NodeFiles::with_lock(Names::single(state.path()), state.share_lock());
-    files.map_err(|error| StateError::Io(state.path().into(), error))
-}
-
 /// Describes a previous run whose log is unusable: its locks are unknown, and its token ceiling is
 /// set well above the newest readable token. The ceiling is 0 if no token is known. `token_floor`
 /// comes from the `state` file, or is 0.
-pub(crate) fn without_log(state: &StateDir, token_floor: u64) -> Result<Predecessor, StateError> {
-    let newest = newest_token(&mut log_files(state)?);
-    let token_ceiling = match newest.map_err(|error| explain(state.path(), error))?.max(token_floor)
-    {
+pub(crate) fn without_log(directory: &Path, token_floor: u64) -> Result<Predecessor, StateError> {
+    let files = NodeFiles::unlocked(Names::single(directory)).map_err(OpenError::Io);
+    let newest = files.and_then(|mut files| newest_token(&mut files));
+    let token_ceiling = match newest.map_err(|error| explain(directory, error))?.max(token_floor) {
         0 => 0,
         newest => newest.saturating_add(LOST_LOG_TOKEN_COUNT).min(TOKEN_LIMIT - 1),
     };

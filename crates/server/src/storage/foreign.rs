@@ -14,7 +14,6 @@ use super::node_files::{Names, NodeFiles};
 use super::single::{self, RunEnd};
 use crate::config::ClusterConfig;
 use crate::os::memory;
-use std::fmt;
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -32,69 +31,51 @@ const SLOT_COUNTS: [u8; 2] = [3, 5];
 const HASH_SEED: [u8; 16] = [0; 16];
 const LONGEST_LEASE: Duration = lease_time(LEASE_SECONDS_MAX);
 
-/// The longest-lasting locks that another server or cluster has left in a directory.
-#[derive(Debug)]
+/// What other servers or clusters have left in a directory.
+#[derive(Clone, Debug)]
 pub(crate) struct ForeignLocks {
-    /// The marker or `state` file of the server that left the locks.
-    file: PathBuf,
+    /// The marker or `state` file of the server whose leases last longest.
+    pub(crate) file: PathBuf,
+    /// How long those leases may still run.
     pub(crate) time_left: Duration,
+    /// The newest token that any of these servers has recorded, or 0 if none is known.
+    pub(crate) token: u64,
 }
 
 impl ForeignLocks {
-    /// Finds the foreign locks that a cluster node must wait for. Returns `None` if the node may
-    /// already have been a member, because its cluster waited for them on its first start.
-    ///
-    /// # Errors
-    /// If the directory belongs to the same id with another number of slots.
-    pub(crate) fn of_node(path: &Path, config: &ClusterConfig) -> Result<Option<Self>, StateError> {
-        let has_member = |slot_count| {
-            let files = NodeFiles::unlocked(Names::new(path, &config.id.fingerprint(slot_count)));
-            files.is_ok_and(|mut files| {
-                may_have_been_member(&mut files, memory::left_for_saved_locks_bytes())
-            })
-        };
-        let configured = config.slot_count();
-        if has_member(configured) {
-            return Ok(None);
-        }
-        if let Some(found) = SLOT_COUNTS.into_iter().find(|count| has_member(*count)) {
-            return Err(StateError::SlotCount { directory: path.to_owned(), found, configured });
-        }
-        let clusters = clusters(path).into_iter().map(|names| Self::in_log(&names));
-        Ok(Self::longest(clusters.chain(Self::in_single_files(path))))
+    pub(crate) fn of_clusters(path: &Path) -> Option<Self> {
+        Self::of_clusters_after(path, None)
     }
 
-    /// Finds the clusters' locks that a single server must wait for, and those clusters' newest
-    /// token.
+    /// Finds the clusters that have used the directory since its last single server.
     ///
     /// A single server has no identity, so having its own files doesn't prove that it ran last.
-    /// Fencing tokens show who did, because a single server seeds its tokens from the clock, and a
-    /// node records [`token_after_single`]. The server must continue above the returned token, so
-    /// that it waits only once.
-    pub(crate) fn of_single(path: &Path) -> Option<(Self, u64)> {
-        let later = later_clusters(path);
-        let longest = Self::longest(later.iter().map(|(_, names)| Self::in_log(names)));
-        longest.zip(later.iter().map(|(token, _)| *token).max())
+    /// Fencing tokens show who did, because each kind of server records a token that covers the
+    /// other kind's.
+    pub(crate) fn of_later_clusters(path: &Path) -> Option<Self> {
+        Self::of_clusters_after(path, single::recorded_token(path))
     }
 
-    fn longest(all: impl Iterator<Item = Self>) -> Option<Self> {
-        all.max_by_key(|locks| locks.time_left).filter(|locks| !locks.time_left.is_zero())
+    fn of_clusters_after(path: &Path, earlier_token: Option<u64>) -> Option<Self> {
+        let read = |names: Names| {
+            let files = NodeFiles::unlocked(names.clone()).ok();
+            let token = files.and_then(|mut files| newest_token(&mut files).ok()).unwrap_or(0);
+            (Some(token) > earlier_token).then(|| Self::in_log(&names, token))
+        };
+        clusters(path).into_iter().filter_map(read).reduce(|one, other| {
+            let token = one.token.max(other.token);
+            Self { token, ..if one.time_left > other.time_left { one } else { other } }
+        })
     }
 
-    fn in_log(names: &Names) -> Self {
-        let time_left = NodeFiles::unlocked(names.clone()).map_or(LONGEST_LEASE, |mut files| {
-            logged_lease_time_left(&mut files, HASH_SEED, &memory::left_for_saved_locks_bytes)
-        });
-        Self { file: names.marker(), time_left }
-    }
-
-    fn in_single_files(path: &Path) -> Option<Self> {
+    pub(crate) fn of_single_server(path: &Path) -> Option<Self> {
         let log = Names::single(path);
         let now = Instant::from_nanos(0);
-        let time_left = match single::read(path, Loader::new(HASH_SEED, now)) {
+        let token = single::recorded_token(path).unwrap_or(0);
+        let time_left = match single::read(path, Some(Loader::new(HASH_SEED, now))) {
             Ok(None) if !log.has_marker() => return None,
             Ok(Some(run)) if run.end == RunEnd::InLog && log.has_marker() => {
-                return Some(Self::in_log(&log));
+                return Some(Self::in_log(&log, token));
             }
             Ok(Some(run)) => {
                 let saved = run.table.map(|table| lease_time_left(&table, now));
@@ -102,34 +83,49 @@ impl ForeignLocks {
             }
             Ok(None) | Err(_) => LONGEST_LEASE,
         };
-        Some(Self { file: path.join(single::FILE_NAME), time_left })
+        Some(Self { file: path.join(single::FILE_NAME), time_left, token })
+    }
+
+    fn in_log(names: &Names, token: u64) -> Self {
+        let time_left = NodeFiles::unlocked(names.clone()).map_or(LONGEST_LEASE, |mut files| {
+            logged_lease_time_left(&mut files, HASH_SEED, &memory::left_for_saved_locks_bytes)
+        });
+        Self { file: names.marker(), time_left, token }
+    }
+
+    /// What a server says if it waits for these leases. `None` if none is left.
+    pub(crate) fn warning(&self) -> Option<String> {
+        (!self.time_left.is_zero()).then(|| {
+            format!(
+                "TICKETING_STATE_DIR: {} was left by another server or cluster, whose clients may \
+                 still hold locks, so no locks will be granted for {:.0} s after startup. If that \
+                 server or cluster stopped at least that long ago, you can empty the directory \
+                 before starting to skip the wait",
+                self.file.display(),
+                self.time_left.as_secs_f64().ceil()
+            )
+        })
     }
 }
 
-/// The newest token of the clusters that have used the directory since its last single server.
-/// `None` if there are no such clusters.
-pub(crate) fn later_cluster_token(path: &Path) -> Option<u64> {
-    later_clusters(path).into_iter().map(|(token, _)| token).max()
-}
-
-/// The clusters that have used the directory since its last single server, each with its newest
-/// token.
-fn later_clusters(path: &Path) -> Vec<(u64, Names)> {
-    let own = single::recorded_token(path);
-    let token_of = |names: &Names| {
-        let files = NodeFiles::unlocked(names.clone()).ok();
-        files.and_then(|mut files| newest_token(&mut files).ok()).unwrap_or(0)
-    };
-    let all = clusters(path).into_iter().map(|names| (token_of(&names), names));
-    all.filter(|(token, _)| Some(*token) > own).collect()
-}
-
-/// The token that a node records to show that it used the directory after the last single server.
+/// Whether the directory may have belonged to a member of this cluster.
 ///
-/// Its cluster's tokens cannot show that. They count up from the time of the last election, so
-/// they can be below those of a single server that ran on a machine before the node moved there.
-pub(crate) fn token_after_single(path: &Path) -> u64 {
-    single::recorded_token(path).map_or(0, |token| token.saturating_add(1))
+/// # Errors
+/// If the directory belongs to the same id with another number of slots.
+pub(crate) fn was_member(path: &Path, config: &ClusterConfig) -> Result<bool, StateError> {
+    let has_member = |slot_count| {
+        let files = NodeFiles::unlocked(Names::new(path, &config.id.fingerprint(slot_count)));
+        files.is_ok_and(|mut files| {
+            may_have_been_member(&mut files, memory::left_for_saved_locks_bytes())
+        })
+    };
+    let configured = config.slot_count();
+    match [configured].into_iter().chain(SLOT_COUNTS).find(|count| has_member(*count)) {
+        Some(found) if found != configured => {
+            Err(StateError::SlotCount { directory: path.to_owned(), found, configured })
+        }
+        found => Ok(found.is_some()),
+    }
 }
 
 /// The warning for a node whose directory belongs to another slot of its cluster.
@@ -152,18 +148,4 @@ fn clusters(path: &Path) -> Vec<Names> {
         Some(Names::new(path, &fingerprint))
     });
     names.collect()
-}
-
-impl fmt::Display for ForeignLocks {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(
-            f,
-            "TICKETING_STATE_DIR: {} was left by another server or cluster, whose clients may \
-             still hold locks, so no locks will be granted for {:.0} s after startup. If that \
-             server or cluster stopped at least that long ago, you can empty the directory before \
-             starting to skip the wait",
-            self.file.display(),
-            self.time_left.as_secs_f64().ceil()
-        )
-    }
 }

@@ -7,8 +7,8 @@
 use super::default_place;
 use crate::log_targets;
 use crate::os::private_files;
-use std::io::{self, ErrorKind};
-use std::path::{Path, PathBuf};
+use std::io::ErrorKind;
+use std::path::PathBuf;
 use std::sync::Once;
 use tracing::warn;
 
@@ -24,18 +24,15 @@ impl GrantFile {
         Self { path: default_place::file(&name), written: Once::new() }
     }
 
-    pub(crate) fn path(&self) -> &Path {
-        &self.path
-    }
-
     /// Whether an earlier process has left the file.
     pub(crate) fn exists(&self) -> bool {
         self.path.exists()
     }
 
     /// Checks that the file could be written, without creating anything.
-    pub(crate) fn check_usable(&self) -> io::Result<()> {
-        default_place::check_usable(&self.path)
+    pub(crate) fn check_usable(&self) -> Result<(), String> {
+        let checked = default_place::check_usable(&self.path);
+        checked.map_err(|error| format!("cannot create {}: {error}", self.path.display()))
     }
 
     /// Whether [`Self::write`] has yet to finish.

@@ -10,5 +10,4 @@ mod io_errors;
 pub(crate) mod lock;
 pub(crate) mod node_files;
 pub(crate) mod single;
-pub(crate) mod start;
 pub(crate) mod state_file;

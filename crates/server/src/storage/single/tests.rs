@@ -1,17 +1,17 @@
 //! Tests of the state directory.
 
 use super::*;
-use crate::limits::{TOKEN_BLOCK_SIZE, TOKEN_LIMIT, TOKENS_PER_MILLISECOND, UNIX_MILLISECONDS_MIN};
-use crate::storage::start::Start;
+use crate::limits::TOKEN_LIMIT;
 use std::fs;
-use ticketing_lock_core::{Command, Owner, SessionId, TableLimits};
+use ticketing_lock_core::{Command, Instant, Owner, SessionId, TableLimits};
 
 /// The ceiling is the last token of [`stopped`].
 const PERSISTED: Persisted = Persisted { lease_seconds_max: 60, token_ceiling: 1 << 61 };
 const NOW: Instant = Instant::from_nanos(1);
 
 fn reopen(path: &Path) -> (StateDir, Option<Predecessor>) {
-    StateDir::open(path, Origin::Setting, [7; 16], NOW).expect("a directory of our own")
+    let state = StateDir::open(path, Origin::Setting).expect("a directory of our own");
+    (state, read_record(path, Some(Loader::new([7; 16], NOW))).expect("readable"))
 }
 
 /// The end of a run that holds this number of locks.
@@ -60,7 +60,7 @@ fn a_crash_costs_the_longest_lease_and_a_stop_leaves_the_locks() {
 fn two_servers_cannot_share_a_directory() {
     let root = tempfile::tempdir().expect("a directory");
     let _first = reopen(root.path());
-    let error = StateDir::open(root.path(), Origin::Setting, [7; 16], NOW).expect_err("in use");
+    let error = StateDir::open(root.path(), Origin::Setting).expect_err("in use");
     assert!(matches!(error, StateError::InUse(_)), "{error}");
     assert!(error.to_string().contains("TICKETING_STATE_DIR"));
 }
@@ -90,7 +90,7 @@ fn a_running_server_restores_files_that_were_removed() {
         state.begin(PERSISTED).expect("written");
         lose(&path);
         state.write_running(PERSISTED).expect("written");
-        let error = StateDir::open(&path, Origin::Setting, [7; 16], NOW).expect_err("in use");
+        let error = StateDir::open(&path, Origin::Setting).expect_err("in use");
         assert!(matches!(error, StateError::InUse(_)), "loss {number}: {error}");
         drop(state);
         let (state, crashed) = reopen(&path);
@@ -193,7 +193,7 @@ fn locks_of_another_run_are_not_taken_over() {
 }
 
 #[test]
-fn tokens_grow_without_the_locks_even_if_the_clock_was_set_back() {
+fn the_tokens_are_known_without_the_locks() {
     let root = tempfile::tempdir().expect("a directory");
     let (state, _) = reopen(root.path());
     state.begin(PERSISTED).expect("written");
@@ -202,10 +202,7 @@ fn tokens_grow_without_the_locks_even_if_the_clock_was_set_back() {
     fs::remove_file(root.path().join(FILE_NAME_LOCKS)).expect("there");
     let predecessor = reopen(root.path()).1.expect("a run");
     assert_eq!(predecessor.lease_time_left, lease_time(LEASE_SECONDS_MAX));
-    for clock in [0, UNIX_MILLISECONDS_MIN] {
-        let start = Start::after(Some(&predecessor), clock).expect("the file has the tokens");
-        assert_eq!(start.token_floor, PERSISTED.token_ceiling);
-    }
+    assert_eq!(predecessor.persisted.token_ceiling, PERSISTED.token_ceiling);
 }
 
 /// What the first version wrote. It had no checksum.
@@ -234,80 +231,5 @@ fn the_first_format_is_still_read() {
         ("30", "77", "running\nmore"),
     ] {
         assert_eq!(read(lease, ceiling, end).2, RunEnd::Unknown, "{lease} {ceiling} {end}");
-    }
-}
-
-fn crashed(token_ceiling: u64) -> Predecessor {
-    let persisted = Persisted { lease_seconds_max: 0, token_ceiling };
-    Predecessor { persisted, table: None, lease_time_left: Duration::ZERO, end: RunEnd::Crashed }
-}
-
-/// What an operator or a fault does between two runs.
-#[test]
-fn tokens_grow_whatever_happens_to_the_state_directory() {
-    // The file, if there is one, and the last token of all runs.
-    let (mut file, mut last) = (None, 0);
-    let mut clock = UNIX_MILLISECONDS_MIN;
-    for step in 0..4_000_u64 {
-        let predecessor = match step.wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 61 {
-            // The directory is switched off for this run, and the old file stays.
-            0 => None,
-            // The file was removed or damaged.
-            1 => {
-                file = None;
-                Some(Predecessor::UNKNOWN)
-            }
-            _ => file.map(crashed),
-        };
-        clock += 1;
-        let start = Start::after(predecessor.as_ref(), clock).expect("a clock that is right");
-        assert!(start.token_floor >= last, "step {step}");
-        assert_eq!(start.lead, Duration::ZERO, "tokens never stay ahead of the clock");
-        // Most runs crash soon, as in a crash loop.
-        let wait = if predecessor.as_ref().is_some_and(|known| known.end == RunEnd::Unknown) {
-            Duration::ZERO
-        } else {
-            start.wait
-        };
-        assert!(wait <= Duration::from_millis(TOKEN_BLOCK_SIZE / TOKENS_PER_MILLISECOND));
-        clock += wait.as_millis() as u64;
-        last = start.token_floor + TOKENS_PER_MILLISECOND - 1;
-        if step.wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 61 != 0 {
-            file = Some(start.persisted(predecessor.as_ref()).token_ceiling);
-        }
-    }
-}
-
-#[test]
-fn tokens_go_on_above_the_earlier_ones_when_the_clock_was_set_back() {
-    let hour = 3_600_000;
-    let mut known = crashed((UNIX_MILLISECONDS_MIN + hour) * TOKENS_PER_MILLISECOND);
-    let mut leads = Vec::new();
-    for crash in 0..100 {
-        // The machine is so fast that no time passes between the waits.
-        let clock = UNIX_MILLISECONDS_MIN + crash * 64;
-        let start = Start::after(Some(&known), clock).expect("the clock is not needed");
-        assert_eq!(start.token_floor, known.persisted.token_ceiling);
-        leads.push(start.lead);
-        known = crashed(start.persisted(Some(&known)).token_ceiling);
-    }
-    assert!(leads[0] > Duration::from_secs(3_500));
-    assert!(leads.iter().all(|lead| *lead <= leads[0]), "crashes do not add up");
-}
-
-#[test]
-fn a_clock_that_cannot_be_right_is_refused_unless_a_state_file_has_the_tokens() {
-    let too_late = TOKEN_LIMIT / TOKENS_PER_MILLISECOND;
-    for clock in [0, UNIX_MILLISECONDS_MIN - 1, too_late, u64::MAX] {
-        for unknown in [None, Some(Predecessor::UNKNOWN)] {
-            let error = Start::after(unknown.as_ref(), clock).expect_err("a wrong clock");
-            assert!(error.to_string().contains("set the clock"), "{error}");
-        }
-        let start = Start::after(Some(&crashed(1 << 61)), clock).expect("the file is enough");
-        assert_eq!(start.token_floor, 1 << 61);
-    }
-    for clock in [UNIX_MILLISECONDS_MIN, too_late - 1] {
-        let start = Start::after(None, clock).expect("a possible clock");
-        assert_eq!(start.token_floor, clock * TOKENS_PER_MILLISECOND);
     }
 }

@@ -26,7 +26,7 @@ const BEGINNING_SIZE_BYTES: u64 = 64;
 ///
 /// # Errors
 /// If a file has a newer format, or `state` or `locks` cannot be read. The error names the file.
-pub(crate) fn check_versions(directory: &Path) -> Result<(), StateError> {
+pub(super) fn check_versions(directory: &Path) -> Result<(), StateError> {
     check(&directory.join(FILE_NAME), |bytes| line(bytes, FILE_NAME) > Some(STATE_VERSION))?;
     check(&directory.join(FILE_NAME_LOCKS), |bytes| number(bytes) > Some(LOCKS_VERSION))?;
     let clients = directory.join(FILE_NAME_CLIENTS);

@@ -1,0 +1,89 @@
+//! Reads the facts from which a [plan](super::plan) is made, and changes no state file.
+
+use super::plan::{node, single};
+use super::state_choice::StateChoice;
+use crate::clock::{unique_unix_millisecond, unix_milliseconds};
+use crate::config::{ClusterConfig, Settings};
+use crate::storage::directory::StateError;
+use crate::storage::durable::{check_log_version, without_log};
+use crate::storage::foreign::{ForeignLocks, was_member};
+use crate::storage::grant_file::GrantFile;
+use crate::storage::node_files::Names;
+use crate::storage::single::{Predecessor, RunEnd, read_record};
+use std::path::Path;
+use ticketing_lock_core::Loader;
+
+/// What to do with the locks that the last single server has saved.
+pub(crate) enum SavedLocks {
+    Load(Loader),
+    /// Don't read them, and assume that they are intact.
+    Skip,
+    /// Keep only the run's tokens, and assume that any key may be held for the longest lease.
+    Discard,
+}
+
+/// # Errors
+/// If the directory can't be read, or was written by a newer version.
+pub(crate) fn of_single(
+    choice: &StateChoice,
+    locks: SavedLocks,
+) -> Result<single::Facts, StateError> {
+    let mut own = None;
+    let mut cluster = None;
+    if let Some(path) = &choice.directory {
+        cluster = ForeignLocks::of_later_clusters(path);
+        own = own_record(path, locks, cluster.is_some())?;
+        if choice.is_durable {
+            check_log_version(path)?;
+        }
+    }
+
+    let unix_milliseconds = unique_unix_millisecond();
+    Ok(single::Facts { choice: choice.clone(), own, cluster, unix_milliseconds })
+}
+
+/// Reads the last single server's record. Its log `is_outdated` if a cluster came after it.
+fn own_record(
+    path: &Path,
+    locks: SavedLocks,
+    is_outdated: bool,
+) -> Result<Option<Predecessor>, StateError> {
+    let is_discarded = matches!(locks, SavedLocks::Discard);
+    let loader = if let SavedLocks::Load(loader) = locks { Some(loader) } else { None };
+    let own = read_record(path, loader)?;
+
+    let token = own.as_ref().map_or(0, |run| run.persisted.token_ceiling);
+    let is_in_log = own.as_ref().is_some_and(|run| run.end == RunEnd::InLog);
+    // Without a valid `state` file, a log may be outdated too.
+    if is_in_log && (is_discarded || is_outdated) || token == 0 && Names::single(path).has_marker()
+    {
+        return without_log(path, token).map(Some);
+    }
+    Ok(if is_discarded { Some(Predecessor::without_locks(token)) } else { own })
+}
+
+/// # Errors
+/// If the directory belongs to the same id with another number of slots.
+pub(super) fn of_node(
+    settings: &Settings,
+    config: &ClusterConfig,
+) -> Result<node::Facts, StateError> {
+    let file = GrantFile::of(&config.fingerprint());
+    let is_in_window = config.id.may_bootstrap(unix_milliseconds() / 1_000);
+    let mut facts = node::Facts {
+        has_directory: settings.state_dir.is_some(),
+        may_bootstrap_again: is_in_window && !settings.is_dev,
+        has_granted: file.exists(),
+        grant_file_error: file.check_usable().err(),
+        ..node::Facts::default()
+    };
+
+    if let Some(path) = &settings.state_dir {
+        facts.was_member = was_member(path, config)?;
+        facts.single = ForeignLocks::of_single_server(path);
+        if !facts.was_member {
+            facts.cluster = ForeignLocks::of_clusters(path);
+        }
+    }
+    Ok(facts)
+}
