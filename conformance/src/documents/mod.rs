@@ -42,12 +42,15 @@ pub async fn judge(root: &Path, chosen: Option<&String>) -> Result<bool, String>
         pages.retain(|page| page == name);
     }
     let programs = programs().await?;
-    // Only now, because cargo may need the real network to build.
-    if let Some(is_good) = network::enter().await? {
-        return Ok(is_good);
-    }
+    let folder = programs[0].parent().expect("a file has a folder");
     let mut is_good = true;
     for page in &pages {
+        // Only now, because cargo may need the real network to build.
+        if let Some(has_passed) = network::enter(page, folder).await? {
+            is_good &= has_passed;
+            continue;
+        }
+
         let start = clock::now();
         let reader = Reader { root, page, programs: &programs };
         let failures = reader.read().await?;

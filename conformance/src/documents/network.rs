@@ -1,8 +1,9 @@
-//! A network namespace for running the documents' commands, so that the ports they name are free
-//! whatever else runs on this machine.
+//! A network namespace for each document's commands, so that the ports they name are free whatever
+//! else runs on this machine. A server would also wait on a port that another page has just used.
 
 use std::ffi::OsStr;
 use std::net::{Ipv4Addr, TcpListener};
+use std::path::Path;
 use std::process::Stdio;
 use tokio::process::Command;
 
@@ -13,13 +14,13 @@ const MARK: &str = "CONFORMANCE_IN_NETWORK_NAMESPACE";
 /// Brings up the loopback interface, then runs the arguments.
 const SWITCH_ON: &str = "ip link set lo up && exec \"$@\"";
 
-/// Runs this program again in a new network namespace, with the same arguments, and returns
-/// whether it succeeded. Returns `None` if it already runs in one, or if it cannot create one but
-/// the ports are free.
+/// Runs this program again in a new network namespace, for one page and with the folder of the
+/// `programs`, and returns whether it succeeded. Returns `None` if it already runs in one, or if it
+/// cannot create one but the ports are free.
 ///
 /// # Errors
 /// When no namespace can be created and a port is taken.
-pub(super) async fn enter() -> Result<Option<bool>, String> {
+pub(super) async fn enter(page: &str, programs: &Path) -> Result<Option<bool>, String> {
     if std::env::var_os(MARK).is_some() {
         return Ok(None);
     }
@@ -28,8 +29,8 @@ pub(super) async fn enter() -> Result<Option<bool>, String> {
         return free_ports().map(|()| None);
     }
     let program = std::env::current_exe().map_err(|error| format!("this program: {error}"))?;
-    let words = std::iter::once(program.into_os_string()).chain(std::env::args_os().skip(1));
-    let ended = in_new_network(words).env(MARK, "1").status().await;
+    let words = [program.as_os_str(), "documents".as_ref(), page.as_ref()];
+    let ended = in_new_network(words).env(MARK, "1").env("PROGRAMS", programs).status().await;
     ended.map(|status| Some(status.success())).map_err(|error| format!("unshare: {error}"))
 }
 

@@ -72,8 +72,9 @@ enum Command {
     /// after `--`, the server runs until that command ends, and by default prints only warnings and
     /// errors.
     ///
-    /// All TICKETING_* variables are ignored. Besides the options below, you can pass --log and the
-    /// flags under "Limits" in `ticketing-server --help`.
+    /// All TICKETING_* variables are ignored. Besides the options below, you can pass --log, the
+    /// flags under "Limits" in `ticketing-server --help`, and for a single server --listen with a
+    /// loopback address, such as 127.0.0.1:5225.
     Dev(dev::Arguments),
     /// Stop a running server or cluster from granting new locks, and wait until no lock is held.
     ///

@@ -9,7 +9,7 @@
 //! which the system gives to one process and takes back when that ends.
 
 use socket2::{Domain, Socket, Type};
-use std::collections::VecDeque;
+use std::collections::{HashSet, VecDeque};
 use std::io::{self, ErrorKind};
 use std::net::{IpAddr, Ipv4Addr, SocketAddr, UdpSocket};
 use std::ops::Range;
@@ -22,7 +22,7 @@ const BLOCK_COUNT: u16 = (PORTS.end - PORTS.start) / BLOCK_PORT_COUNT;
 /// A process that needs more blocks gives up its oldest one.
 const CLAIM_COUNT_MAX: usize = 32;
 
-/// Returns an address at `host` that no server listens on, and that no other process gets. This
+/// Returns an address at `host` that no server has just used, and that no other process gets. This
 /// process gets the same address again only after all other ones.
 ///
 /// # Errors
@@ -40,18 +40,25 @@ struct Ports {
     /// The newest block, and the ports that are left of it.
     block: u16,
     left: Range<u16>,
+    /// The ports that had sockets when that block was claimed.
+    used: HashSet<u16>,
 }
 
 impl Ports {
     fn after_block(block: u16) -> Self {
-        Self { claims: VecDeque::new(), block: block % BLOCK_COUNT, left: 0..0 }
+        Self {
+            claims: VecDeque::new(),
+            block: block % BLOCK_COUNT,
+            left: 0..0,
+            used: HashSet::new(),
+        }
     }
 
     fn free_address(&mut self, host: IpAddr) -> io::Result<SocketAddr> {
         for _ in 0..=BLOCK_COUNT {
             for port in &mut self.left {
                 let address = SocketAddr::new(host, port);
-                if unless_in_use(try_bind(address))?.is_some() {
+                if !self.used.contains(&port) && unless_in_use(try_bind(address))?.is_some() {
                     return Ok(address);
                 }
             }
@@ -67,9 +74,21 @@ impl Ports {
             self.claims.push_front(claim);
             self.claims.truncate(CLAIM_COUNT_MAX);
             self.left = first..first + BLOCK_PORT_COUNT;
+            self.used = used_ports();
         }
         Ok(())
     }
+}
+
+/// The local ports of Linux's TCP sockets, including those of closed connections. A server without a
+/// record would wait for old leases on such a port.
+fn used_ports() -> HashSet<u16> {
+    let tables = ["/proc/net/tcp", "/proc/net/tcp6"].map(std::fs::read_to_string);
+    let port = |line: &str| {
+        let (_, digits) = line.split_whitespace().nth(1)?.split_once(':')?;
+        u16::from_str_radix(digits, 16).ok()
+    };
+    tables.iter().flatten().flat_map(|table| table.lines().filter_map(port)).collect()
 }
 
 /// The socket does not listen. If another thread starts a process now, that has a copy of it for a

@@ -18,6 +18,8 @@ pub const STORES_AT_STOP: &str = "672a9c0";
 pub const DURABLE_LOG: &str = "8ddc834";
 /// From here on, a single server can be durable too.
 pub const DURABLE_SINGLE: &str = "c947ddb";
+/// From here on, a server on loopback has a default directory.
+pub const DEFAULT_DIRECTORY: &str = "27d0bd6";
 /// The releases that changed what a node stores. 9bc5544 added the current log file to the marker.
 pub const NEW_FORMATS: &[&str] = &[STORES_AT_STOP, DURABLE_LOG, DURABLE_SINGLE, "9bc5544"];
 

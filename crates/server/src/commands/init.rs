@@ -5,11 +5,14 @@ use crate::config::Settings;
 use crate::lifecycle::plan::single::decide;
 use crate::lifecycle::state_choice::StateChoice;
 use crate::lifecycle::survey::{self, SavedLocks};
+use crate::os::Ownership;
 use crate::os::files::STATE_DIRECTORY_REFUSAL;
+use crate::os::shell::shell_word;
 use crate::os::system::become_owner;
-use crate::storage::directory::Origin;
+use crate::storage::directory::{Origin, StateError, check_state_dir};
 use crate::storage::single::StateDir;
 use std::error::Error;
+use std::io::ErrorKind;
 use std::path::Path;
 use std::process::ExitCode;
 use std::time::Duration;
@@ -27,13 +30,14 @@ pub(crate) struct Arguments {
 pub(crate) fn run(arguments: &Arguments, settings: &Settings) -> Result<ExitCode, Box<dyn Error>> {
     print_warnings(&settings.warnings());
     let shown = directory(settings)?;
-    let path = become_owner(shown).map_err(|error| {
+    let (path, ownership) = become_owner(shown).map_err(|error| {
         format!(
             "{}: cannot switch to the user who owns this path: {error}; run this command as the \
              server's user",
             visible_path(shown)
         )
     })?;
+    check_access(&path, shown, ownership)?;
 
     let state = StateDir::open(&path, Origin::Setting).map_err(|error| error.located(&path))?;
     let locks = if arguments.wait { SavedLocks::Discard } else { SavedLocks::Skip };
@@ -63,6 +67,30 @@ fn directory(settings: &Settings) -> Result<&Path, &'static str> {
     }
     let unset = "TICKETING_STATE_DIR: not set; pass the server's directory with --state-dir";
     settings.state_dir.as_deref().ok_or(STATE_DIRECTORY_REFUSAL.unwrap_or(unset))
+}
+
+/// Checks that the server's user will be able to use every file, once the record is written.
+fn check_access(path: &Path, shown: &Path, ownership: Ownership) -> Result<(), String> {
+    let word = shell_word(shown).unwrap_or_else(|| "PATH".into());
+    match (check_state_dir(path), ownership) {
+        (Ok(()), Ownership::Unclear) if !StateDir::has_files(path) => Err(format!(
+            "TICKETING_STATE_DIR: {}: other users may write here, but a server that isn't root \
+             couldn't use the files that root would create; run this command as the server's user, \
+             or first run `install -d -m 700 -o USER {word}` with that user, even if it is root",
+            visible_path(shown)
+        )),
+        (Err(StateError::Io(file, error)), Ownership::Assumed { user })
+            if error.kind() == ErrorKind::PermissionDenied && file != path =>
+        {
+            Err(format!(
+                "TICKETING_STATE_DIR: the directory belongs to uid {user}, who cannot use {}; \
+                 check that the right disk is mounted, run `chown -R {user} {word}`, and repeat \
+                 this command",
+                visible_path(&shown.join(file.file_name().unwrap_or_default()))
+            ))
+        }
+        (checked, _) => checked.map_err(|error| error.to_string()),
+    }
 }
 
 fn has_record(path: &Path) -> String {

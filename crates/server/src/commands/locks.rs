@@ -1,6 +1,7 @@
 //! `ticketing-server locks`: shows who holds which keys, and who waits.
 
 use crate::admin::client::AdminClient;
+use crate::admin::client::status_text::StatusText;
 use crate::admin::lock_lines::{HolderLine, KeyLine, WaiterLine};
 use crate::commands::output::{print, print_list};
 use crate::commands::table::table;
@@ -90,15 +91,19 @@ pub(crate) fn run(
     loop {
         let server = target.choose()?;
         let locks = arguments.read(&server)?;
+        let status = server.status().unwrap_or_default();
+        let knows_holders = status.value("old_holders").is_none();
+        let list =
+            if arguments.json { locks.json()? } else { arguments.table(&locks, knows_holders) };
         if !arguments.watch {
-            print_list(&if arguments.json { locks.json()? } else { arguments.table(&locks) })?;
-            warn_of_gaps(&server, arguments.wide);
-            return Ok(ExitCode::SUCCESS);
+            print_list(&list)?;
+            warn_of_gaps(&status, arguments.wide);
+            return Ok(if knows_holders { ExitCode::SUCCESS } else { ExitCode::FAILURE });
         }
 
         let clear = if stdout().is_terminal() { CLEAR } else { "" };
-        print(&format!("{clear}{}", arguments.table(&locks)))?;
-        warn_of_gaps(&server, arguments.wide);
+        print(&format!("{clear}{list}"))?;
+        warn_of_gaps(&status, arguments.wide);
         sleep(WATCH_PAUSE);
     }
 }
@@ -116,10 +121,12 @@ pub(crate) fn oldest_holders(server: &AdminClient) -> Result<String, String> {
 /// Warns if the server's list may be incomplete. After a crash, clients may hold keys that the
 /// server doesn't know about. A node without a leader misses changes, and a follower may lack
 /// client names.
-fn warn_of_gaps(server: &AdminClient, shows_names: bool) {
-    let status = server.status().unwrap_or_default();
+fn warn_of_gaps(status: &StatusText, shows_names: bool) {
     if let Some(reason) = status.value("waiting_for") {
-        let warning = "this list may be out of date or incomplete, because the server is not ready";
+        let warning = match status.value("old_holders") {
+            Some(_) => "the old holders are unknown, and may still be working under any key",
+            None => "this list may be out of date or incomplete, because the server is not ready",
+        };
         let _ = writeln!(stderr(), "ticketing-server: {warning}: waiting_for {reason}");
     } else if shows_names && status.value("role") == Some("follower") {
         let warning = "this node is a follower, so client names may be missing; ask the leader to \
@@ -133,8 +140,9 @@ impl Arguments {
         self.limit.unwrap_or(if self.watch { WATCH_LIMIT } else { usize::MAX })
     }
 
-    fn table(&self, locks: &Locks) -> String {
+    fn table(&self, locks: &Locks, knows_holders: bool) -> String {
         match locks {
+            Locks::Keys(keys) if keys.is_empty() && !knows_holders => String::new(),
             // With a limit of 0, an empty list says nothing about the keys.
             Locks::Keys(keys) if keys.is_empty() && self.limit() > 0 => {
                 "no matching key is held or waited for\n".into()

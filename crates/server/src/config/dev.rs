@@ -9,7 +9,8 @@ use clap::{ArgMatches, Command, CommandFactory};
 use std::ffi::OsString;
 
 /// The settings that `dev` accepts as flags. It chooses all other settings itself.
-const ACCEPTED: [&str; 8] = [
+const ACCEPTED: [&str; 9] = [
+    "listen",
     "log",
     "long-holds",
     "max-connections",
@@ -26,13 +27,14 @@ pub(super) fn is_asked_for(arguments: &[OsString]) -> bool {
     arguments.iter().skip(1).find(is_word).is_some_and(|command| command == "dev")
 }
 
-/// Adapts the parser for `dev`: ignores environment variables, hides unsupported flags, and lowers
-/// the default log level to `warn`.
+/// Adapts the parser for `dev`: ignores environment variables, hides unsupported flags, and changes
+/// the defaults to the log level `warn` and a free port.
 pub(super) fn adapt(program: Command) -> Command {
     program.mut_args(|setting| {
         let setting = setting.env(Resettable::Reset);
         let is_accepted = setting.get_long().is_some_and(|long| ACCEPTED.contains(&long));
         match setting.get_long() {
+            Some("listen") => setting.default_value("127.0.0.1:0"),
             Some("log") => setting.default_value("warn"),
             _ => setting.hide(!is_accepted),
         }
@@ -40,13 +42,13 @@ pub(super) fn adapt(program: Command) -> Command {
 }
 
 /// Returns warnings about [`ACCEPTED`] settings that are given only as environment variables, which
-/// `dev` ignores.
+/// `dev` ignores. `TICKETING_LISTEN` gets none, because it is usually meant for the real server.
 pub(crate) fn ignored_by_dev(
     arguments: impl Iterator<Item = OsString>,
     variable: impl Fn(String) -> Option<OsString>,
 ) -> impl Iterator<Item = String> {
     let own: Vec<_> = arguments.take_while(|argument| argument != "--").collect();
-    ACCEPTED.into_iter().filter_map(move |long| {
+    ACCEPTED.into_iter().filter(|long| *long != "listen").filter_map(move |long| {
         let flag = format!("--{long}");
         let name = format!("TICKETING_{}", long.to_uppercase().replace('-', "_"));
         let value = variable(name.clone())?;

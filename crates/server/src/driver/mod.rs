@@ -81,7 +81,7 @@ pub(crate) struct Shared {
     pub(crate) is_disk_full: AtomicBool,
     /// Who has chosen the state directory, which decides what messages call it.
     pub(crate) directory: Origin,
-    /// The file that a node without a state directory creates before it delivers its first grant.
+    /// The file that a node creates before it delivers its first grant.
     grant_file: Option<GrantFile>,
     /// Notified when there are frames for a peer, by slot.
     pub(crate) peers: [tokio::sync::Notify; SLOT_COUNT_MAX],

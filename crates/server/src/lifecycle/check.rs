@@ -1,4 +1,4 @@
-//! Checks whether a server would start, without changing anything or disturbing a running server.
+//! Checks whether a server would start, without changing any state or disturbing a running server.
 //!
 //! It finds every reason for which `Server::bind` would fail, except too little memory for the
 //! previous run's locks, and problems that only show up when the log is read.
@@ -80,7 +80,7 @@ pub(crate) fn check(
 
 /// The choice that a start would make, which gives up a default directory that it can't use.
 fn choose_state(settings: &Settings) -> StateChoice {
-    let choice = StateChoice::of(settings);
+    let choice = survey::choose(settings);
     let Some(path) = choice.default_directory() else { return choice };
     match (default_place::check_usable(path), check_state_dir(path)) {
         (Err(error), _) | (_, Err(StateError::Io(_, error))) => choice.without_directory(&error),

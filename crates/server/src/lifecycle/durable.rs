@@ -19,7 +19,7 @@ use crate::log_targets;
 use crate::monitoring::change_log::ChangeLog;
 use crate::storage::directory::StateError;
 use crate::storage::durable::{DurableFiles, explain};
-use crate::storage::single::{Displacement, Predecessor, RunEnd};
+use crate::storage::single::{Displaced, Displacement, Predecessor, RunEnd};
 use std::path::Path;
 use std::sync::Arc;
 use ticketing_engine::cluster::disk::{self, Finding, Inheritance, OpenError, StartupState, Store};
@@ -41,6 +41,7 @@ pub(crate) struct DurableDisk {
 /// and otherwise creates a new log.
 pub(crate) fn durable_server(
     settings: &Settings,
+    choice: &StateChoice,
     path: &Path,
     clock: Clock,
 ) -> Result<(SharedNode, DurableDisk), StartError> {
@@ -57,7 +58,7 @@ pub(crate) fn durable_server(
     };
     let node = NodeSettings { bootstrap, table, hash_seed, seed: 0 };
 
-    let opening = Opening { choice: StateChoice::of(settings), path, node, log_id: random()?, now };
+    let opening = Opening { choice, path, node, log_id: random()?, now };
     let (mut store, startup) = opening.resume_or_create()?;
 
     let mut engine =
@@ -73,7 +74,7 @@ pub(crate) fn durable_server(
 
 /// The parameters for opening a durable server's state directory.
 struct Opening<'a> {
-    choice: StateChoice,
+    choice: &'a StateChoice,
     path: &'a Path,
     node: NodeSettings,
     log_id: [u8; 32],
@@ -82,7 +83,7 @@ struct Opening<'a> {
 
 impl Opening<'_> {
     fn resume_or_create(&self) -> Result<(Store<DurableFiles>, StartupState), StartError> {
-        let mut files = DurableFiles::new(open_state(&self.choice, self.path)?)?;
+        let mut files = DurableFiles::new(open_state(self.choice, self.path)?)?;
         let mut plan = self.plan(SavedLocks::Load(Loader::new(self.node.hash_seed, self.now)))?;
         if plan.previous.end == RunEnd::InLog {
             let (store, startup) = self.open(files).map_err(|error| self.start_error(error))?;
@@ -122,7 +123,7 @@ impl Opening<'_> {
     }
 
     fn plan(&self, locks: SavedLocks) -> Result<Plan, StartError> {
-        decide(survey::of_single(&self.choice, locks)?).inspect(report)
+        decide(survey::of_single(self.choice, locks)?).inspect(report)
     }
 
     fn open(&self, files: DurableFiles) -> Result<(Store<DurableFiles>, StartupState), OpenError> {
@@ -160,12 +161,14 @@ impl Opening<'_> {
     }
 }
 
-/// Logs when the disk fails and when it recovers. Only returns if another server has taken over the
-/// directory.
-async fn watch_disk(shared: &SharedNode, displacement: Displacement) {
+/// Logs when the disk fails and when it recovers. Only returns if the server has lost its directory.
+async fn watch_disk(shared: &SharedNode, displacement: Displacement) -> Displaced {
     let mut log = ChangeLog::default();
-    while !displacement.has_happened() {
+    loop {
         let _ = time::timeout(DISK_REPORT_PAUSE, shared.events.notified()).await;
+        if let Some(cause) = displacement.get() {
+            return *cause;
+        }
 
         let now = shared.now();
         while let Some(event) = shared.engine(|engine, _| engine.take_event()) {
@@ -209,8 +212,11 @@ pub(crate) async fn answer_requests(shared: &SharedNode) {
 }
 
 impl DurableDisk {
-    /// Logs disk failures. The future completes if another server takes over the directory.
-    pub(crate) fn watch<'a>(&self, shared: &'a SharedNode) -> impl Future<Output = ()> + use<'a> {
+    /// Logs disk failures. The future completes if the server loses its directory.
+    pub(crate) fn watch<'a>(
+        &self,
+        shared: &'a SharedNode,
+    ) -> impl Future<Output = Displaced> + use<'a> {
         watch_disk(shared, self.displacement.clone())
     }
 

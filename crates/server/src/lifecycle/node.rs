@@ -50,7 +50,8 @@ pub(super) fn start(
     if plan.assumes_old_leases {
         node.assume_old_leases();
     }
-    Ok((node, store, plan.leaves_file.then(|| GrantFile::of(&config.fingerprint()))))
+    let grant_file = plan.leaves_file.then(|| GrantFile::of(settings, config));
+    Ok((node, store, grant_file))
 }
 
 fn report(finding: Finding, path: &Path, config: &ClusterConfig) {

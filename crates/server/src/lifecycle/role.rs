@@ -6,6 +6,7 @@ use super::engine_settings::{engine_settings, random};
 use super::node;
 use super::single::{SingleServer, single_server};
 use super::start_error::StartError;
+use super::state_choice::StateChoice;
 use super::stop::{StopLimits, end_sessions};
 use crate::clock::{Clock, unix_milliseconds};
 use crate::config::{ClusterConfig, Settings};
@@ -25,6 +26,8 @@ use crate::network::peers::Peers;
 use crate::network::transport::linger::Lingering;
 use crate::network::transport::reserved::ReservedPorts;
 use crate::network::transport::runtime::start_lookup_thread;
+use crate::storage::directory::Origin;
+use crate::storage::single::Displaced;
 use base16ct::lower::encode_string as hex;
 use std::fmt;
 use std::sync::Arc;
@@ -70,7 +73,7 @@ pub enum End {
     /// This node's lock state differs from the state that a majority of the nodes agree on.
     Diverged,
     /// The node can no longer be a member, for example because another process took over its slot.
-    /// For a single server, another process took over its state directory.
+    /// A single server has lost its state directory to another process, or with its disk.
     Removed,
     /// The server was stopped.
     Stopped,
@@ -96,6 +99,7 @@ impl Role {
     /// directory if there is one.
     pub(super) fn build(
         settings: &Settings,
+        choice: &StateChoice,
         files: &mut Files,
         ports: &mut ReservedPorts,
         clock: Clock,
@@ -104,11 +108,12 @@ impl Role {
         let log_directory = if settings.durable { settings.state_dir.as_deref() } else { None };
         match (config, log_directory) {
             (None, None) => {
-                let SingleServer { shared, disk, forgets_locks } = single_server(settings, clock)?;
+                let SingleServer { shared, disk, forgets_locks } =
+                    single_server(settings, choice, clock)?;
                 Ok((shared, Self::Single { disk, forgets_locks }))
             }
             (None, Some(path)) => {
-                let (shared, disk) = durable_server(settings, path, clock)?;
+                let (shared, disk) = durable_server(settings, choice, path, clock)?;
                 Ok((shared.to_shared(), Self::Durable(shared, disk)))
             }
             (Some(config), _) => {
@@ -144,7 +149,10 @@ impl Role {
                 (End::Stopped, time::Instant::now(), STOP_PATIENCE, None)
             }
             Self::Single { disk: Some(disk), .. } => {
-                workers.spawn(disk.clone().keep_space(Arc::clone(shared)));
+                // The temporary directory is often in memory, and nobody cleans up after a server.
+                if shared.directory == Origin::Setting {
+                    workers.spawn(disk.clone().keep_space(Arc::clone(shared)));
+                }
                 let end = serve_alone(shared, stop, disk.persist_wanted(shared)).await;
                 let disk = (end == End::Stopped).then_some(AnyDisk::Single(disk));
                 (end, time::Instant::now(), STOP_PATIENCE, disk)
@@ -231,25 +239,29 @@ impl fmt::Display for ClusterNode {
     }
 }
 
-/// Serves as a single server until `stop` completes, or until `displaced` signals that another
-/// server has taken over the state directory.
+/// Serves as a single server until `stop` completes, or until it has lost its state directory.
 async fn serve_alone(
     shared: &Shared,
     stop: impl Future<Output = ()>,
-    displaced: impl Future<Output = ()>,
+    displaced: impl Future<Output = Displaced>,
 ) -> End {
-    tokio::select! {
-        () = stop => End::Stopped,
-        () = displaced => {
-            error!(
-                target: log_targets::ROLE,
-                "{} was replaced, and another server is running in the new one without knowing \
-                 about this server's locks; stopping",
-                shared.directory
-            );
-            End::Removed
+    let cause = tokio::select! {
+        () = stop => return End::Stopped,
+        cause = displaced => cause,
+    };
+
+    let what = match cause {
+        Displaced::ByServer => {
+            "was replaced, and another server is running in the new one without knowing about this \
+             server's locks; stopping"
         }
-    }
+        Displaced::ByMount => {
+            "is now on another device, because a disk was mounted or detached; stopping. Mount the \
+             right disk, and start the server again"
+        }
+    };
+    error!(target: log_targets::ROLE, "{} {what}", shared.directory);
+    End::Removed
 }
 
 /// Serves as a cluster node until it has to exit, or until `stop` completes, after which it tries

@@ -4,6 +4,7 @@ use super::engine_settings::random;
 use super::role::{End, Role};
 use super::single::report_active;
 use super::start_error::StartError;
+use super::survey;
 use crate::admin::server::Admin;
 use crate::admin::server::remote::{self, Operators};
 use crate::clock::Clock;
@@ -79,6 +80,7 @@ impl Server {
         let operator_tokens =
             operator_tokens(settings, &mut files).map_err(StartError::Credentials)?;
 
+        let choice = survey::choose(settings);
         let listeners = settings
             .listen
             .iter()
@@ -106,7 +108,8 @@ impl Server {
             (StartError::State(error), Some(path)) => StartError::State(error.located(path)),
             (error, _) => error,
         };
-        let (shared, role) = Role::build(settings, &mut files, ports, clock).map_err(locate)?;
+        let (shared, role) =
+            Role::build(settings, &choice, &mut files, ports, clock).map_err(locate)?;
         let start_logger = |keys| random().map(|run| GrantLogger::start(&shared, keys, run));
         let grants = settings.log_grants.as_ref().map(start_logger).transpose()?;
         let (mode, fingerprint) = role.identity();

@@ -32,9 +32,12 @@ pub(super) struct SingleServer {
 
 /// Creates the engine, and opens the state directory if the server has one. This consumes the
 /// previous run's saved locks, so no later process can take them over again.
-pub(super) fn single_server(settings: &Settings, clock: Clock) -> Result<SingleServer, StartError> {
-    let choice = StateChoice::of(settings);
-    match (start_with(settings, &choice, clock), choice.origin) {
+pub(super) fn single_server(
+    settings: &Settings,
+    choice: &StateChoice,
+    clock: Clock,
+) -> Result<SingleServer, StartError> {
+    match (start_with(settings, choice, clock), choice.origin) {
         (Err(StartError::State(StateError::Io(_, error))), Origin::Default) => {
             start_with(settings, &choice.without_directory(&error), clock)
         }
@@ -113,18 +116,22 @@ pub(super) fn report(plan: &Plan) {
     }
 
     let seconds = previous.lease_time_left.as_secs_f64();
+    let hint = match directory {
+        Origin::Default => "; for tests, use `ticketing-server dev`, which never waits",
+        Origin::Setting => "",
+    };
     if previous.end == RunEnd::Unknown {
         error!(
             target: log_targets::SINGLE_START,
             seconds,
             "the state file in {directory} is missing, damaged or from another version; \
-             not active until the longest possible lease has expired"
+             not active until the longest possible lease has expired{hint}"
         );
     } else if seconds > 0.0 {
         info!(
             target: log_targets::SINGLE_START,
             seconds,
-            "not granting locks until leases from the previous run have expired"
+            "not granting locks until leases from the previous run have expired{hint}"
         );
     } else if plan.forgets_locks {
         info!(
@@ -166,7 +173,8 @@ mod tests {
         let path = root.path().to_str().expect("text");
         let settings = Settings::parse_from(["ticketing-server", "--state-dir", path]);
         let SingleServer { shared, disk: _disk, .. } =
-            single_server(&settings, Clock::start()).expect("it starts");
+            single_server(&settings, &StateChoice::of(&settings), Clock::start())
+                .expect("it starts");
         shared.shut_down();
         let stopped = shared.take_final_state().expect("a single server");
         assert_eq!(stopped.persisted.lease_seconds_max, 250);

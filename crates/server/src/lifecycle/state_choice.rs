@@ -18,6 +18,9 @@ pub(crate) struct StateChoice {
     pub(super) is_durable: bool,
     /// Whether other machines can reach the server.
     pub(super) is_open: bool,
+    /// Whether the default directory has no record, although one of the addresses was just in use.
+    /// Only [`survey::choose`](super::survey::choose) finds that out.
+    pub(super) has_unrecorded_run: bool,
     /// Why the server has given up its default directory.
     pub(super) unusable: Option<String>,
 }
@@ -25,7 +28,7 @@ pub(crate) struct StateChoice {
 impl StateChoice {
     /// Follows the settings, and chooses what is safe where they are silent. It doesn't look at any
     /// file, so the default directory may turn out to be unusable.
-    pub(crate) fn of(settings: &Settings) -> Self {
+    pub(super) fn of(settings: &Settings) -> Self {
         let is_open = settings.open_address().is_some();
         let can_store = STATE_DIRECTORY_REFUSAL.is_none();
         let mut directory = settings.state_dir.clone().filter(|_| can_store);
@@ -50,9 +53,16 @@ impl StateChoice {
             (None, None) => OnMissingState::Wait,
         };
 
-        let is_explicit = settings.on_missing_state.is_some();
-        let is_durable = settings.durable;
-        Self { directory, origin, on_missing, is_explicit, is_durable, is_open, unusable: None }
+        Self {
+            directory,
+            origin,
+            on_missing,
+            is_explicit: settings.on_missing_state.is_some(),
+            is_durable: settings.durable,
+            is_open,
+            has_unrecorded_run: false,
+            unusable: None,
+        }
     }
 
     /// The choice of `init`, which may declare that a new directory at `path` has no predecessor.

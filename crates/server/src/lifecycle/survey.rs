@@ -4,12 +4,13 @@ use super::plan::{node, single};
 use super::state_choice::StateChoice;
 use crate::clock::{unique_unix_millisecond, unix_milliseconds};
 use crate::config::{ClusterConfig, Settings};
+use crate::network::transport::listener;
 use crate::storage::directory::StateError;
 use crate::storage::durable::{check_log_version, without_log};
-use crate::storage::foreign::{ForeignLocks, was_member};
+use crate::storage::foreign::{ForeignLocks, logged_token, was_member};
 use crate::storage::grant_file::GrantFile;
 use crate::storage::node_files::Names;
-use crate::storage::single::{Predecessor, RunEnd, read_record};
+use crate::storage::single::{Predecessor, RunEnd, StateDir, read_record};
 use std::path::Path;
 use ticketing_lock_core::Loader;
 
@@ -20,6 +21,15 @@ pub(crate) enum SavedLocks {
     Skip,
     /// Keep only the run's tokens, and assume that any key may be held for the longest lease.
     Discard,
+}
+
+/// Chooses the state directory. If that is a default directory without a record, also probes the
+/// addresses, so this must be called before they are bound.
+pub(super) fn choose(settings: &Settings) -> StateChoice {
+    let choice = StateChoice::of(settings);
+    let has_unrecorded_run = choice.default_directory().is_some_and(StateDir::is_new)
+        && settings.listen.iter().any(|address| listener::was_in_use(*address));
+    StateChoice { has_unrecorded_run, ..choice }
 }
 
 /// # Errors
@@ -68,22 +78,26 @@ pub(super) fn of_node(
     settings: &Settings,
     config: &ClusterConfig,
 ) -> Result<node::Facts, StateError> {
-    let file = GrantFile::of(&config.fingerprint());
+    let file = GrantFile::of(settings, config);
     let is_in_window = config.id.may_bootstrap(unix_milliseconds() / 1_000);
     let mut facts = node::Facts {
-        has_directory: settings.state_dir.is_some(),
+        directory: settings.state_dir.clone(),
         may_bootstrap_again: is_in_window && !settings.is_dev,
         has_granted: file.exists(),
-        grant_file_error: file.check_usable().err(),
         ..node::Facts::default()
     };
 
-    if let Some(path) = &settings.state_dir {
-        facts.was_member = was_member(path, config)?;
-        facts.single = ForeignLocks::of_single_server(path);
-        if !facts.was_member {
-            facts.cluster = ForeignLocks::of_clusters(path);
-        }
+    let Some(path) = &settings.state_dir else {
+        facts.grant_file_error =
+            facts.may_bootstrap_again.then(|| file.try_creating().err()).flatten();
+        return Ok(facts);
+    };
+    facts.was_member = was_member(path, config)?;
+    facts.single = ForeignLocks::of_single_server(path);
+    if !facts.was_member {
+        facts.cluster = ForeignLocks::of_clusters(path);
+    } else if facts.single.is_some() {
+        facts.logged_token = logged_token(path, config);
     }
     Ok(facts)
 }

@@ -163,6 +163,11 @@ impl Status {
         }
     }
 
+    /// Whether clients may still hold locks that the server doesn't know, so that it waits for them.
+    pub(crate) fn has_unknown_holders(&self) -> bool {
+        self.node.as_ref().map_or(!self.time_to_active.is_zero(), |node| node.old_leases.is_some())
+    }
+
     /// Whether the server is ready, has no faults, and its cluster (if any) is complete. Only then
     /// is it safe to stop a node.
     fn is_healthy(&self) -> bool {
@@ -207,6 +212,9 @@ impl fmt::Display for Status {
             write_role(f, node)?;
         }
         write_messages(f, "waiting_for", waiting_for.as_slice())?;
+        if self.has_unknown_holders() {
+            writeln!(f, "old_holders unknown")?;
+        }
         if self.is_draining {
             write_messages(f, "warning", &[DRAINING.to_owned()])?;
         }

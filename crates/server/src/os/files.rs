@@ -34,3 +34,7 @@ pub(crate) fn owner(file: &Metadata) -> Option<u32> {
 pub(crate) fn is_same(one: &Metadata, other: &Metadata) -> bool {
     (one.dev(), one.ino()) == (other.dev(), other.ino())
 }
+
+pub(crate) fn is_same_device(one: &Metadata, other: &Metadata) -> bool {
+    one.dev() == other.dev()
+}

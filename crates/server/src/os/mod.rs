@@ -32,3 +32,15 @@ mod windows;
 
 #[cfg(windows)]
 pub(crate) use windows::{admin_socket, child, files, service_manager, signals, system, tcp};
+
+/// Whose files a process creates after [`system::become_owner`].
+#[cfg_attr(windows, expect(dead_code, reason = "Windows has no root user"))]
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Ownership {
+    /// Those of the user who has started it.
+    Own,
+    /// Those of the directory's owner, although root has started it.
+    Assumed { user: u32 },
+    /// Root's, in a directory of root that was opened for some other user.
+    Unclear,
+}

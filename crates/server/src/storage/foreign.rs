@@ -18,7 +18,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 use ticketing_engine::cluster::disk::foreign::{
-    lease_time_left, logged_lease_time_left, may_have_been_member, other_slot,
+    has_log, lease_time_left, logged_lease_time_left, may_have_been_member, other_slot,
 };
 use ticketing_engine::cluster::disk::newest_token;
 use ticketing_lock_core::limits::LEASE_SECONDS_MAX;
@@ -126,6 +126,14 @@ pub(crate) fn was_member(path: &Path, config: &ClusterConfig) -> Result<bool, St
         }
         found => Ok(found.is_some()),
     }
+}
+
+/// The newest token of this cluster's member in the directory. `None` if it has no log there.
+pub(crate) fn logged_token(path: &Path, config: &ClusterConfig) -> Option<u64> {
+    let mut files = NodeFiles::unlocked(Names::new(path, &config.fingerprint())).ok()?;
+    has_log(&mut files, memory::left_for_saved_locks_bytes())
+        .then(|| newest_token(&mut files))?
+        .ok()
 }
 
 /// The warning for a node whose directory belongs to another slot of its cluster.

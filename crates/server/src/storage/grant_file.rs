@@ -1,12 +1,15 @@
-//! The file by which a node without a state directory remembers its cluster's first grant.
+//! The file by which a node remembers its cluster's first grant, apart from any state directory.
 //!
-//! If all such nodes restart within the bootstrap window, they bootstrap again, without the locks.
-//! A process that finds this file makes that new cluster wait for the old leases. The file is
-//! empty, and its name has the cluster's fingerprint.
+//! If all nodes restart within the bootstrap window without directories, or with wrong ones, they
+//! bootstrap again, without the locks. A process that finds this file makes that new cluster wait
+//! for the old leases. The file is empty, and its name has the cluster's fingerprint.
 
 use super::default_place;
+use crate::clock::unix_milliseconds;
+use crate::config::{ClusterConfig, Settings};
 use crate::log_targets;
 use crate::os::private_files;
+use std::fs;
 use std::io::ErrorKind;
 use std::path::PathBuf;
 use std::sync::Once;
@@ -15,13 +18,16 @@ use tracing::warn;
 #[derive(Debug)]
 pub(crate) struct GrantFile {
     path: PathBuf,
+    /// Whether the node has no state directory, so that only this file records the grant.
+    is_needed: bool,
     written: Once,
 }
 
 impl GrantFile {
-    pub(crate) fn of(fingerprint: &[u8; 32]) -> Self {
-        let name = format!("granted-{}", base16ct::lower::encode_string(fingerprint));
-        Self { path: default_place::file(&name), written: Once::new() }
+    pub(crate) fn of(settings: &Settings, config: &ClusterConfig) -> Self {
+        let name = format!("granted-{}", base16ct::lower::encode_string(&config.fingerprint()));
+        let is_needed = settings.state_dir.is_none();
+        Self { path: default_place::file(&name), is_needed, written: Once::new() }
     }
 
     /// Whether an earlier process has left the file.
@@ -29,10 +35,15 @@ impl GrantFile {
         self.path.exists()
     }
 
-    /// Checks that the file could be written, without creating anything.
-    pub(crate) fn check_usable(&self) -> Result<(), String> {
-        let checked = default_place::check_usable(&self.path);
-        checked.map_err(|error| format!("cannot create {}: {error}", self.path.display()))
+    /// Creates and removes a file beside this one. Asking for the permission isn't enough, because
+    /// the file system may be out of inodes.
+    pub(crate) fn try_creating(&self) -> Result<(), String> {
+        let trial = format!("{}-{}", std::process::id(), unix_milliseconds());
+        let trial = self.path.with_extension(trial);
+        let created =
+            default_place::prepare(&trial).and_then(|()| private_files::create(&trial, ""));
+        let removed = created.and_then(|()| fs::remove_file(trial));
+        removed.map_err(|error| format!("cannot create {}: {error}", self.path.display()))
     }
 
     /// Whether [`Self::write`] has yet to finish.
@@ -47,7 +58,7 @@ impl GrantFile {
         self.written.call_once(|| {
             let prepared = default_place::prepare(&self.path);
             match prepared.and_then(|()| private_files::create(&self.path, "")) {
-                Err(error) if error.kind() != ErrorKind::AlreadyExists => warn!(
+                Err(error) if self.is_needed && error.kind() != ErrorKind::AlreadyExists => warn!(
                     target: log_targets::NODE_DISK,
                     %error,
                     "cannot create {}; until the cluster's window for the first start has ended, \

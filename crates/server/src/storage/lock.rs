@@ -3,9 +3,9 @@
 //! The directory itself is locked, because scripts remove files that look like stale locks. The
 //! `lock` file is locked too, because NFS cannot lock directories.
 
-use super::checked_file::create_directory;
+use super::checked_file::{create_directory, parent};
 use super::directory::{FILE_NAME_LOCK, StateError};
-use crate::os::files::is_same;
+use crate::os::files::{is_same, is_same_device};
 use std::fs::{self, File, TryLockError};
 use std::io;
 use std::path::Path;
@@ -65,6 +65,16 @@ impl DirectoryLock {
     /// Whether the `lock` file in `path` is still the file that was locked.
     pub(super) fn is_in_place(&self, path: &Path) -> io::Result<bool> {
         leads_to(&path.join(FILE_NAME_LOCK), &self.file)
+    }
+
+    /// Whether `path`, or the place where it would be created, is on the locked directory's device.
+    pub(super) fn is_on_device(&self, path: &Path) -> io::Result<bool> {
+        match fs::metadata(path) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound && path.file_name().is_some() => {
+                self.is_on_device(parent(path))
+            }
+            found => Ok(is_same_device(&found?, &self.directory.metadata()?)),
+        }
     }
 }
 

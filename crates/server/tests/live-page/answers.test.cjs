@@ -66,6 +66,13 @@ test("an idle single server has no nodes and no lines", async () => {
   assert.equal(await card(page, "Nodes").count(), 0);
 });
 
+test("a server that waits for old leases does not call any key free", async () => {
+  await answer({ ready: false, waiting_for: "the predecessor's leases, 30.0 s", has_unknown_holders: true });
+  const text = await page.locator("main").innerText();
+  assert.match(text, /The old holders are unknown/);
+  assert.doesNotMatch(text, /No keys are held|0 locks/);
+});
+
 test("an unfinished search does not deny the waiters", async () => {
   await answer({ waiters: 5 });
   assert.match(await card(page, "Longest lines").innerText(), /None found yet/);

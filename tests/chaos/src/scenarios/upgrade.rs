@@ -57,7 +57,6 @@ impl Upgrade<'_> {
         let order = order(cluster.start_all()?, is_leader_first);
         let members = voters(&cluster)?;
         let mut locks = vec![hold(&cluster, "long-hold")?, hold(&cluster, "held")?];
-        // Release 0.1.13 refuses it until its nodes have agreed on their version.
         until_served(|| renew(&cluster, &locks[0]))?;
         // Without the setting, a node renews only what it knows as a long hold.
         cluster.variables.clear();

@@ -23,6 +23,14 @@ pub fn may_have_been_member(files: &mut impl Files, memory_left: usize) -> bool 
     !Content::read(files, memory_left).is_ok_and(|content| is_unused(&content))
 }
 
+/// Whether a node would try to resume a member's log from these files.
+pub fn has_log(files: &mut impl Files, memory_left: usize) -> bool {
+    matches!(
+        Content::read(files, memory_left),
+        Ok(Content::Marker(Marker { state: MarkerState::Member(..), .. }) | Content::Stopped(_))
+    )
+}
+
 /// The slot that these files belong to, if it is known and differs from `own`.
 pub fn other_slot(files: &mut impl Files, own: u8, memory_left: usize) -> Option<u8> {
     Content::read(files, memory_left).ok()?.other_slot(own)

@@ -6,19 +6,19 @@ use crate::commands::authority::CertificateAuthority;
 use crate::commands::certificates::hosts_of_server;
 use crate::commands::random::{random, token};
 use crate::commands::url::Url;
-use crate::config::{OnMissingState, Settings};
+use crate::config::{ConfigError, OnMissingState, Settings};
 use crate::lifecycle::check::check_admin_socket;
+use crate::lifecycle::start_error::StartError;
 use crate::log_targets;
 use crate::network::transport::reserved::ReservedPorts;
 use base16ct::lower::encode_string as hex;
 use std::error::Error;
-use std::net::Ipv4Addr;
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
 use ticketing_auth::{BOOTSTRAP_WINDOW_SECONDS, ClusterId, visible_path};
 use tracing::info;
 
-/// The hosts that the certificates are valid for, separated by `/`.
-const HOSTS: &str = "127.0.0.1/localhost";
+const FREE_PORT: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), 0);
 
 pub(super) struct Plan {
     /// Each server's settings, indexed by slot.
@@ -37,6 +37,12 @@ impl Plan {
         count: u8,
         directory: &Directory,
     ) -> Result<Self, Box<dyn Error>> {
+        if common.open_address().is_some() || count > 1 && common.listen != [FREE_PORT] {
+            let fault = "--listen: `dev` only takes a loopback address, such as 127.0.0.1:5225, and \
+                         only for a single server; remove the flag, or start a server without `dev`";
+            return Err(StartError::Config(ConfigError::Value(fault.into())).into());
+        }
+
         let servers = Vec::new();
         let ports = ReservedPorts::default();
         let mut plan = Self { servers, ports, fingerprint: None, ca: None };
@@ -52,9 +58,10 @@ impl Plan {
                     "no admin socket"
                 )
             });
+            let listen = common.listen.iter().map(|address| plan.ports.reserve(*address));
             plan.servers.push(Settings {
-                listen: vec![plan.ports.reserve()?],
-                http_listen: Some((Ipv4Addr::LOCALHOST, 0).into()),
+                listen: listen.collect::<Result<_, _>>()?,
+                http_listen: Some(FREE_PORT),
                 admin_socket: usable.is_ok().then_some(socket),
                 on_missing_state: Some(OnMissingState::Grant),
                 is_dev: true,
@@ -73,7 +80,7 @@ impl Plan {
         let peer_token = token()?;
         let mut slots = Vec::new();
         for (slot, server) in (0..count).zip(&mut self.servers) {
-            slots.push(format!("{}/{}", server.listen[0], self.ports.reserve()?));
+            slots.push(format!("{}/{}", server.listen[0], self.ports.reserve(FREE_PORT)?));
             server.cluster_id = Some(id);
             server.slot = Some(slot);
             server.peer_token = Some(peer_token.parse()?);
@@ -85,7 +92,7 @@ impl Plan {
 
     /// Enables TLS for client and peer connections, and requires a token from clients.
     pub(super) fn secure(&mut self, directory: &Directory) -> Result<(), Box<dyn Error>> {
-        let hosts = hosts_of_server(HOSTS)?;
+        let hosts = hosts_of_server(&format!("{}/localhost", self.ip()))?;
         let token = token()?;
         let ca = CertificateAuthority::new(unix_milliseconds() / 1_000)?;
         self.ca = Some(directory.write("ca.pem", ca.certificate())?);
@@ -122,9 +129,14 @@ impl Plan {
             ("TICKETING_TOKEN", url.token.map(Into::into)),
             ("TICKETING_TLS", url.ca.is_none().then(|| "off".into())),
             ("TICKETING_TLS_CA", url.ca.map(Into::into)),
-            ("TICKETING_TLS_SERVER_NAME", url.ca.map(|_| Ipv4Addr::LOCALHOST.to_string())),
+            ("TICKETING_TLS_SERVER_NAME", url.ca.map(|_| self.ip().to_string())),
         ];
         Ok(variables.into_iter().filter_map(|(name, value)| Some((name, value?))).collect())
+    }
+
+    /// The host in the clients' URL.
+    fn ip(&self) -> IpAddr {
+        self.servers[0].listen[0].ip()
     }
 
     fn target(&self) -> Result<Url<'_>, String> {

@@ -26,7 +26,7 @@ pub(super) fn rows(record: &Record) -> Vec<Row<'_>> {
     let skew = events.map(|event| event.disagreement()).max().unwrap_or_default();
     let locks = locks::sorted(record, skew);
     let gaps = Gaps::new(record, skew);
-    let (shown, shown_from) = choose(&locks, record.window);
+    let (shown, shown_from) = choose(&locks, &gaps, record.window);
 
     let mut rows = Vec::new();
     let mut previous = None;
@@ -59,18 +59,29 @@ pub(super) fn rows(record: &Record) -> Vec<Row<'_>> {
 
 /// Returns which locks to show, and when the first one within the limit began. The limit never
 /// hides a lock that may have been held at the wanted time, or together with one that is shown.
-fn choose(locks: &[LockRow<'_>], Window { at, limit }: Window) -> (Vec<bool>, Time) {
+fn choose(locks: &[LockRow<'_>], gaps: &Gaps, Window { at, limit }: Window) -> (Vec<bool>, Time) {
     let middle = locks.partition_point(|row| row.place <= at);
     let within_limit = middle.saturating_sub(limit)..middle.saturating_add(limit);
     let shown_from = locks.get(within_limit.start).map_or(at, |row| row.place);
     let first_uncertain = locks.iter().position(|row| row.is_uncertain);
+
+    let mut starts: Vec<_> =
+        locks.iter().filter(|row| row.begins_series).map(|row| gaps.end(row)).collect();
+    starts.sort_unstable();
+    // A forgotten lock can't outlast the wait of the next process that starts. Its own process may
+    // have gone on beside that one, though.
+    let latest_end = |row: &LockRow<'_>| {
+        let next = starts.get(starts.partition_point(|start| *start <= row.granted.latest()))?;
+        let last_seen = gaps.complete_until.get(&row.token).unwrap_or(next);
+        Some(next.max(last_seen).plus(FORGOTTEN_LOCK_TIME_MAX))
+    };
 
     let is_shown = |(index, row): (usize, &LockRow<'_>)| {
         let may_matter = match row.ended {
             _ if index >= middle => row.floor.is_none_or(|floor| floor <= at),
             Some(ended) => ended.time() > shown_from || ended.latest() > at,
             // No server is known to have ended this lock, as after a crash.
-            None => row.ends_series,
+            None => row.ends_series && latest_end(row).is_none_or(|end| end >= shown_from.min(at)),
         };
         within_limit.contains(&index) || may_matter || Some(index) == first_uncertain
     };

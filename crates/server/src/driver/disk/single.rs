@@ -12,7 +12,7 @@ use crate::limits::{
 };
 use crate::log_targets;
 use crate::storage::directory::StateError;
-use crate::storage::single::StateDir;
+use crate::storage::single::{Displaced, Displacement, StateDir};
 use std::pin::{Pin, pin};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -33,22 +33,24 @@ type Job = Box<dyn FnOnce(&StateDir) + Send>;
 pub(crate) struct Disk {
     jobs: Sender<Job>,
     first: Persisted,
+    displacement: Displacement,
 }
 
 impl Disk {
     /// Starts the thread. `first` holds the lease and token limits that must be persisted before
     /// the first grant.
     pub(crate) fn start(state: StateDir, first: Persisted) -> Result<Self, StateError> {
+        let displacement = state.displacement();
         let (jobs, queue) = channel::<Job>();
         let run = move || queue.into_iter().for_each(|job| job(&state));
         thread::Builder::new().name("disk".into()).spawn(run).map_err(StateError::Thread)?;
-        Ok(Self { jobs, first })
+        Ok(Self { jobs, first, displacement })
     }
 
     /// Persists the initial lease and token limits, and then new limits whenever the engine needs
-    /// them. Rewrites them if the files are removed. Only returns if another server has taken over
-    /// the directory.
-    pub(crate) async fn persist_wanted(&self, shared: &Shared) {
+    /// them. Rewrites them if the files are removed. Only returns if the server has lost its
+    /// directory.
+    pub(crate) async fn persist_wanted(&self, shared: &Shared) -> Displaced {
         let mut is_failing = false;
         let mut first = Some(self.first);
         let mut recorded = self.first;
@@ -57,8 +59,8 @@ impl Disk {
                 let written = pin!(self.run(move |state| state.write_running(wanted)));
                 let result = in_time(written, || fail(shared, &mut is_failing, NO_ANSWER)).await;
                 if let Err(error) = result {
-                    if let StateError::InUse(_) = error {
-                        return;
+                    if let Some(cause) = self.displacement.get() {
+                        return *cause;
                     }
                     fail(shared, &mut is_failing, &error.describe(shared.directory));
                     time::sleep(DISK_RETRY_PAUSE).await;
@@ -81,7 +83,8 @@ impl Disk {
             if notified.await.is_err() {
                 let is_lost = pin!(self.run(StateDir::is_lost));
                 let is_lost = in_time(is_lost, || fail(shared, &mut is_failing, NO_ANSWER)).await;
-                first = (is_lost || is_failing).then_some(recorded);
+                let is_displaced = self.displacement.get().is_some();
+                first = (is_lost || is_failing || is_displaced).then_some(recorded);
             }
         }
     }
@@ -105,6 +108,9 @@ impl Disk {
                 .await
             };
 
+            if self.displacement.get().is_some() {
+                return;
+            }
             let was_full = shared.is_disk_full.swap(result.is_err(), Ordering::Relaxed);
             match result {
                 Ok(size) => {

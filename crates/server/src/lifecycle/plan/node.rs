@@ -3,15 +3,19 @@
 
 use crate::storage::directory::StateError;
 use crate::storage::foreign::ForeignLocks;
+use std::path::PathBuf;
 use std::time::Duration;
 use ticketing_engine::limits::OLD_LEASES_WAIT_SECONDS;
 
 /// Everything that a node's start depends on, apart from its own log.
 #[derive(Default)]
 pub(crate) struct Facts {
-    pub(crate) has_directory: bool,
+    pub(crate) directory: Option<PathBuf>,
     /// Whether the directory may have belonged to a member of this cluster.
     pub(crate) was_member: bool,
+    /// The newest token of that member, if the directory has its log. It is only read if there is
+    /// a `single` to compare it with.
+    pub(crate) logged_token: Option<u64>,
     /// What the last single server has left in the directory.
     pub(crate) single: Option<ForeignLocks>,
     /// What other clusters have left there. It isn't read if the node `was_member`.
@@ -20,7 +24,7 @@ pub(crate) struct Facts {
     pub(crate) may_bootstrap_again: bool,
     /// Whether an earlier process has left its [`GrantFile`](crate::storage::grant_file::GrantFile).
     pub(crate) has_granted: bool,
-    /// The error that creating that file would give.
+    /// The error that creating that file would give a node without a directory.
     pub(crate) grant_file_error: Option<String>,
 }
 
@@ -42,15 +46,23 @@ pub(crate) struct Plan {
 /// # Errors
 /// If the node must not start.
 pub(crate) fn decide(facts: Facts) -> Result<Plan, StateError> {
-    let Facts { has_directory, was_member, single, cluster, may_bootstrap_again, .. } = facts;
+    let Facts { directory, was_member, single, cluster, may_bootstrap_again, .. } = facts;
     let single_token = single.as_ref().map_or(0, |single| single.token);
 
-    // A member's cluster has waited for these leases at its first start.
+    // A member would resume at once. Its token is above that of any single server before its run.
+    let has_leases = single.as_ref().is_some_and(|single| !single.time_left.is_zero());
+    let is_newer = facts.logged_token.is_some_and(|logged| single_token >= logged);
+    if let Some(path) = directory.as_ref().filter(|_| has_leases && is_newer) {
+        return Err(StateError::NewerSingle(path.clone()));
+    }
+
+    // Otherwise a member's cluster has waited for these leases at its first start.
     let foreign = single.into_iter().chain(cluster).filter(|_| !was_member);
     let foreign = foreign.max_by_key(|foreign| foreign.time_left);
     let mut warnings = Vec::from_iter(foreign.as_ref().and_then(ForeignLocks::warning));
 
-    let needs_file = may_bootstrap_again && !has_directory;
+    // A node with a directory only needs the file if its path is wrong, and may have no place for it.
+    let needs_file = may_bootstrap_again && directory.is_none();
     let missed_file = facts.grant_file_error.filter(|_| needs_file);
     warnings.extend(missed_file.as_ref().map(|error| {
         format!(
@@ -62,7 +74,7 @@ pub(crate) fn decide(facts: Facts) -> Result<Plan, StateError> {
     Ok(Plan {
         foreign_time_left: foreign.map(|foreign| foreign.time_left).unwrap_or_default(),
         assumes_old_leases: facts.has_granted || missed_file.is_some(),
-        leaves_file: needs_file,
+        leaves_file: may_bootstrap_again,
         token_floor_min: if single_token == 0 { 0 } else { single_token.saturating_add(1) },
         warnings,
     })

@@ -95,6 +95,10 @@ pub(crate) fn decide(facts: Facts) -> Result<Plan, StartError> {
             remarks.push(Remark::NoRecord(describe_wait(choice.is_explicit)));
             Predecessor::ASSUMED
         }
+        (None, _, OnMissingState::Grant) if choice.has_unrecorded_run => {
+            remarks.push(Remark::NoRecord(describe_unrecorded_run()));
+            Predecessor::ASSUMED
+        }
         (None, _, OnMissingState::Grant) => {
             remarks.extend(describe_grant(&choice, cluster.is_some()));
             Predecessor::NONE
@@ -165,6 +169,15 @@ fn describe_grant(choice: &StateChoice, is_of_node: bool) -> Option<Remark> {
         )
     };
     (choice.origin == Origin::Setting).then_some(Remark::NoRecord(text))
+}
+
+fn describe_unrecorded_run() -> String {
+    format!(
+        "no record of an earlier run in {}, but this port was just in use, so nothing will be \
+         granted for {OLD_LEASES_WAIT_SECONDS} s; an earlier server may have had another user, \
+         TMPDIR or state directory. {IF_NOTHING_IS_HELD}, you can skip the wait: {FOR_TESTS}",
+        Origin::Default
+    )
 }
 
 /// What a server says if it waits because it has no record.

@@ -1,18 +1,174 @@
 //! Tests of the plans.
 
+use super::node;
 use super::single::{Facts, Plan, decide};
-use crate::config::Settings;
+use crate::config::{OnMissingState, Settings};
 use crate::lifecycle::start_error::StartError;
 use crate::lifecycle::state_choice::StateChoice;
 use crate::limits::{TOKEN_BLOCK_SIZE, TOKEN_LIMIT, TOKENS_PER_MILLISECOND, UNIX_MILLISECONDS_MIN};
+use crate::storage::directory::{Origin, StateError};
+use crate::storage::foreign::ForeignLocks;
 use crate::storage::single::{Predecessor, RunEnd};
 use clap::Parser;
 use std::sync::LazyLock;
 use std::time::Duration;
 use ticketing_engine::requests::Persisted;
+use ticketing_lock_core::limits::LEASE_SECONDS_MAX;
+use ticketing_lock_core::{LockTable, TableLimits, lease_time};
+
+const LONGEST: Duration = lease_time(LEASE_SECONDS_MAX);
+const CLOCK_TOKEN: u64 = UNIX_MILLISECONDS_MIN * TOKENS_PER_MILLISECOND;
+/// Unknown, behind the clock, ahead of it by a crash's reserve, and far ahead.
+const TOKENS: [u64; 4] = [0, 77, CLOCK_TOKEN + TOKEN_BLOCK_SIZE, 2 * CLOCK_TOKEN];
+const LEASE_SECONDS: [u8; 3] = [0, 30, LEASE_SECONDS_MAX];
+
+/// Runs `$body` for every combination of the values.
+macro_rules! for_all {
+    ($body:block) => { $body };
+    ($name:pat in $values:expr, $($rest:tt)*) => { for $name in $values { for_all!($($rest)*) } };
+}
 
 fn choice(flags: &str) -> StateChoice {
     StateChoice::of(&Settings::parse_from(["server"].into_iter().chain(flags.split_whitespace())))
+}
+
+/// Every kind of settings, and whether it may take a missing record for a first start.
+fn choices() -> Vec<(StateChoice, bool)> {
+    let mut all = Vec::new();
+    for_all!(
+        listen in ["127.0.0.1:5225", "127.0.0.1:0", "0.0.0.0:5225"],
+        directory in ["", "--state-dir=state", "--state-dir=state --durable=true"],
+        value in ["", "grant", "wait", "refuse"],
+        {
+            let flag = if value.is_empty() { "" } else { "--on-missing-state=" };
+            let choice = choice(&format!("--listen={listen} {directory} {flag}{value}"));
+            let is_local = listen.ends_with(":0") || cfg!(unix) && listen.starts_with("127.");
+            if choice.origin == Origin::Default {
+                all.push((StateChoice { has_unrecorded_run: true, ..choice.clone() }, false));
+                all.push((choice.without_directory(&"it is broken"), false));
+            }
+            all.push((choice, value == "grant" || is_local && directory.is_empty() && value.is_empty()));
+        }
+    );
+
+    let settings = Settings::parse_from(["server", "--state-dir=state"]);
+    all.push((StateChoice::for_init(&settings, "state".into()), true));
+    all
+}
+
+/// Nothing, and every token with every lease.
+fn sources() -> impl Iterator<Item = Option<ForeignLocks>> {
+    let with_token = |token| {
+        let file = "file".into();
+        let locks = ForeignLocks { file, time_left: Duration::ZERO, token };
+        LEASE_SECONDS.map(|it| Some(ForeignLocks { time_left: lease_time(it), ..locks.clone() }))
+    };
+    TOKENS.into_iter().flat_map(with_token).chain([None])
+}
+
+fn record(source: &ForeignLocks, end: RunEnd) -> Predecessor {
+    let lease_seconds_max =
+        LEASE_SECONDS.into_iter().find(|it| lease_time(*it) == source.time_left);
+    let lease_seconds_max = lease_seconds_max.expect("one of them");
+    let limits = TableLimits { key_count_max: 1, waiters_per_key_max: 1 };
+    Predecessor {
+        persisted: Persisted { lease_seconds_max, token_ceiling: source.token },
+        table: (end == RunEnd::Stopped).then(|| LockTable::new([0; 16], limits)),
+        lease_time_left: source.time_left,
+        end,
+    }
+}
+
+#[test]
+fn a_single_server_covers_the_leases_and_tokens_of_every_source() {
+    for_all!(
+        (choice, may_overrule) in choices(),
+        own in sources().filter(|own| own.is_none() || choice.directory.is_some()),
+        end in [RunEnd::Crashed, RunEnd::InLog, RunEnd::Stopped, RunEnd::Unknown],
+        cluster in sources().filter(|cluster| cluster.is_none() || choice.directory.is_some()),
+        clock in [0, UNIX_MILLISECONDS_MIN],
+        {
+            let case = format!("{choice:?}, {own:?} {end:?}, {cluster:?}, clock {clock}");
+            let all = || own.iter().chain(&cluster);
+            let token = all().map(|source| source.token).max().unwrap_or(0);
+            let assumed = if own.is_none() && !may_overrule { LONGEST } else { Duration::ZERO };
+            let lease = all().map(|source| source.time_left).fold(assumed, Duration::max);
+            let needs_log = own.is_some() && end == RunEnd::InLog && !choice.is_durable;
+            let refuses = own.is_none() && choice.directory.is_some()
+                && choice.on_missing == OnMissingState::Refuse;
+
+            let facts = Facts {
+                choice: choice.clone(),
+                own: own.as_ref().map(|own| record(own, end)),
+                cluster: cluster.clone(),
+                unix_milliseconds: clock,
+            };
+            match decide(facts) {
+                Err(StartError::State(StateError::InLog(_))) => assert!(needs_log, "{case}"),
+                Err(StartError::State(_)) => assert!(refuses, "{case}"),
+                Err(_) => assert!(clock == 0 && token == 0, "{case}"),
+                Ok(plan) => {
+                    assert!(!needs_log && !refuses && plan.token_floor > 0, "{case}");
+                    assert_eq!(plan.token_floor, token.max(clock * TOKENS_PER_MILLISECOND), "{case}");
+                    let longest_wait = lease.max(Duration::from_millis(64));
+                    assert!((lease..=longest_wait).contains(&plan.wait), "{case}");
+                    let has_locks = own.is_some() && end == RunEnd::Stopped;
+                    assert_eq!(plan.previous.table.is_some(), has_locks, "{case}");
+
+                    // A crash right after the start must lose neither.
+                    assert!(lease_time(plan.record().lease_seconds_max) >= lease, "{case}");
+                    assert_eq!(plan.record().token_ceiling, plan.token_floor, "{case}");
+                }
+            }
+        }
+    );
+}
+
+#[test]
+fn a_node_waits_for_every_source_or_refuses() {
+    for_all!(
+        // No directory, a new one, a former member's, and members with logs.
+        (has_directory, was_member, logged_token) in
+            [(false, false, None), (true, false, None), (true, true, None)]
+                .into_iter()
+                .chain(TOKENS[1..].iter().map(|token| (true, true, Some(*token)))),
+        single in sources().filter(|single| single.is_none() || has_directory),
+        cluster in sources().filter(|cluster| cluster.is_none() || has_directory),
+        may_bootstrap_again in [false, true],
+        has_granted in [false, true],
+        can_write in [false, true],
+        {
+            let case = format!("{was_member} {logged_token:?}, {single:?}, {cluster:?}");
+            let planned = node::decide(node::Facts {
+                directory: has_directory.then(|| "state".into()),
+                was_member,
+                logged_token,
+                single: single.clone(),
+                cluster: cluster.clone(),
+                may_bootstrap_again,
+                has_granted,
+                grant_file_error: (!can_write).then(|| "cannot create it".into()),
+            });
+
+            let misses_leases = single.as_ref().zip(logged_token).is_some_and(|(single, logged)| {
+                single.token >= logged && single.time_left > Duration::ZERO
+            });
+            assert_eq!(planned.is_err(), misses_leases, "{case}");
+            let Ok(plan) = planned else { continue };
+
+            let sources = single.iter().chain(&cluster).filter(|_| !was_member);
+            let lease = sources.map(|source| source.time_left).max().unwrap_or_default();
+            assert_eq!(plan.foreign_time_left, lease, "{case}");
+            let is_blind = may_bootstrap_again && !has_directory && !can_write;
+            assert_eq!(plan.assumes_old_leases, has_granted || is_blind, "{case}");
+            assert_eq!(plan.warnings.is_empty(), lease.is_zero() && !is_blind, "{case}");
+            assert_eq!(plan.leaves_file, may_bootstrap_again, "{case}");
+
+            // Otherwise the node's next start would take the same record for a newer one.
+            let token = single.as_ref().map(|single| single.token).filter(|token| *token > 0);
+            assert!(token < Some(plan.token_floor_min), "{case}");
+        }
+    );
 }
 
 /// The plan of a server that grants if it has no record.

@@ -86,11 +86,7 @@ impl HotKeys {
             scan.read(|table, clients, from, now| {
                 let visit = |state: KeyState<'_>| {
                     let describe = || HotKey::new(&state, table, clients, now);
-                    found.add_queue(
-                        state.waiter_count,
-                        has_only_standbys(&state, table, now),
-                        describe,
-                    );
+                    found.add_queue(&state, has_only_standbys(&state, table, now), describe);
                 };
                 table.visit_lines(from, ADMIN_STEP_COUNT_PER_TURN, now, visit)
             });
@@ -104,18 +100,20 @@ impl HotKeys {
     }
 
     /// Adds a queue to the list of the longest queues, if it ranks high enough. Queues with only
-    /// standbys rank last, so that they can't crowd out a key that is stuck.
+    /// standbys rank low, and keys without a holder last, whose waiters are sets that are blocked
+    /// elsewhere. So neither can crowd out a key that is stuck.
     fn add_queue(
         &mut self,
-        waiter_count: u32,
+        state: &KeyState<'_>,
         are_standbys: bool,
         describe: impl FnOnce() -> HotKey,
     ) {
         if are_standbys {
-            self.standbys += u64::from(waiter_count);
+            self.standbys += u64::from(state.waiter_count);
         }
+        let weight = (state.holder.is_some(), !are_standbys, state.waiter_count);
         let rank = self.longest_lines.partition_point(|line| {
-            (!line.has_only_standbys, line.waiters) >= (!are_standbys, waiter_count)
+            (line.held_ms.is_some(), !line.has_only_standbys, line.waiters) >= weight
         });
         if rank < PAGE_KEY_COUNT_MAX {
             self.longest_lines.insert(rank, describe());

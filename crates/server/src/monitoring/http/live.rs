@@ -52,6 +52,7 @@ fn server(status: &Status, shows_names: bool) -> Value {
         "cut_off": status.cut_off_warning(shows_names),
         "connections": status.counters.sessions,
         "locks": status.grant_count,
+        "has_unknown_holders": status.has_unknown_holders(),
         "waiters": status.waiter_count,
         "busy_keys": busy_keys.collect::<Value>(),
         "memory": {

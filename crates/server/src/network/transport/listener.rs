@@ -102,6 +102,14 @@ pub(crate) fn check(address: SocketAddr) -> Result<(), ListenError> {
     bound.map(drop).map_err(|error| ListenError::new(address, error))
 }
 
+/// Whether the kernel still has a socket at this address, such as a connection of a server that has
+/// ended. Linux keeps those for about a minute, unless they were reset. Call this before [`bind`].
+pub(crate) fn was_in_use(address: SocketAddr) -> bool {
+    let bound = || new_socket(address)?.bind(&address.into());
+    cfg!(target_os = "linux")
+        && bound().is_err_and(|error| error.kind() == io::ErrorKind::AddrInUse)
+}
+
 /// Whether two addresses conflict, so that a server can't listen on both.
 pub(crate) fn overlap(one: SocketAddr, other: SocketAddr) -> bool {
     let is_same_port = one.port() == other.port() && one.port() != 0;
@@ -119,12 +127,17 @@ fn try_bind(address: SocketAddr) -> io::Result<TcpListener> {
     TcpListener::from_std(socket.into())
 }
 
-fn bound_socket(address: SocketAddr) -> io::Result<Socket> {
+fn new_socket(address: SocketAddr) -> io::Result<Socket> {
     let socket = Socket::new(Domain::for_address(address), Type::STREAM, Some(Protocol::TCP))?;
     if address.is_ipv6() {
         // The default differs between systems. This allows `0.0.0.0` and `[::]` side by side.
         socket.set_only_v6(true)?;
     }
+    Ok(socket)
+}
+
+fn bound_socket(address: SocketAddr) -> io::Result<Socket> {
+    let socket = new_socket(address)?;
     tcp::allow_restart(&socket)?;
     socket.set_nonblocking(true)?;
     socket.bind(&address.into())?;

@@ -4,7 +4,7 @@
 
 use super::listener::{self, ListenError};
 use std::io;
-use std::net::{Ipv4Addr, SocketAddr};
+use std::net::SocketAddr;
 use tokio::net::TcpListener;
 
 /// Listeners for servers that haven't started yet. They stay open until then, so that no other
@@ -13,12 +13,14 @@ use tokio::net::TcpListener;
 pub(crate) struct ReservedPorts(Vec<(SocketAddr, TcpListener)>);
 
 impl ReservedPorts {
-    /// Listens on a free loopback port. Must be called within a tokio runtime.
+    /// Listens on `address`, and returns it with the chosen port in place of 0. Must be called within
+    /// a tokio runtime.
     ///
     /// # Errors
-    /// If no port or file descriptor is available.
-    pub(crate) fn reserve(&mut self) -> io::Result<SocketAddr> {
-        let listener = listener::bind((Ipv4Addr::LOCALHOST, 0).into()).map_err(io::Error::other)?;
+    /// If the address is in use, or no port or file descriptor is available.
+    pub(crate) fn reserve(&mut self, address: SocketAddr) -> io::Result<SocketAddr> {
+        let listener = listener::bind(address).map_err(|error| error.for_setting("--listen"));
+        let listener = listener.map_err(io::Error::other)?;
         let address = listener.local_addr()?;
         self.0.push((address, listener));
         Ok(address)

@@ -42,6 +42,11 @@ pub(crate) fn is_same(_: &Metadata, _: &Metadata) -> bool {
     false
 }
 
+/// Always `false`, like [`is_same`].
+pub(crate) fn is_same_device(_: &Metadata, _: &Metadata) -> bool {
+    false
+}
+
 /// Windows has no user ids.
 pub(crate) fn owner(_: &Metadata) -> Option<u32> {
     None

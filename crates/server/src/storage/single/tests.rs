@@ -120,7 +120,7 @@ fn a_server_whose_directory_was_taken_over_does_not_write_to_it() {
     }
     drop(second);
     let error = first.write_running(PERSISTED).expect_err("the other one has left locks");
-    assert!(matches!(error, StateError::InUse(_)) && first.displacement().has_happened());
+    assert!(matches!(error, StateError::InUse(_)) && first.displacement().get().is_some());
     assert_eq!(reopen(root.path()).1.expect("a run").persisted, persisted);
 }
 

@@ -8,13 +8,14 @@ use serde_json::Value;
 use std::ffi::OsStr;
 use std::fs;
 use std::io::{self, BufRead, BufReader, Write};
+use std::net::Ipv4Addr;
 use std::os::unix::ffi::OsStrExt;
 use std::os::unix::net::UnixStream;
 use std::os::unix::process::CommandExt;
 use std::path::Path;
 use std::process::{Command, Stdio};
 use tempfile::TempDir;
-use ticketing_test_servers::{Http, Process};
+use ticketing_test_servers::{Http, Process, free_address};
 use ticketing_wire_codec::Reply;
 
 /// A run that has printed its URL.
@@ -310,7 +311,8 @@ fn what_it_cannot_do_is_refused_with_a_remedy() {
     let home = home();
     for (flags, words) in [
         (&["--nodes", "2"][..], "possible values: 1, 3, 5"),
-        (&["--listen", "127.0.0.1:0"], "--listen: `dev` chooses this setting itself"),
+        (&["--listen", "0.0.0.0:0"], "--listen: `dev` only takes a loopback address"),
+        (&["--listen", "127.0.0.1:1", "--nodes", "3"], "only for a single server"),
         (&["--state-dir", "state"], "--state-dir: `dev` chooses this setting itself"),
     ] {
         let ended = end(dev(home.path(), flags));
@@ -337,4 +339,16 @@ fn another_server_ignores_the_url_whatever_it_is() {
     let mut check = command(&["check", "--listen", "127.0.0.1:0"], NOTHING);
     check.env("TICKETING_URL", OsStr::from_bytes(b"\xff"));
     assert!(end(check).status.success());
+}
+
+#[test]
+fn it_grants_at_once_on_a_chosen_port_that_was_just_in_use() {
+    let home = home();
+    let address = free_address(Ipv4Addr::LOCALHOST).expect("a free port");
+    for flags in [&[][..], &[], &["--tls"]] {
+        let dev = Dev::start(home.path(), &[&["--listen", &address.to_string()], flags].concat());
+        assert_eq!(dev.url.addresses, [address]);
+        let _holder = dev.url.take("k");
+        dev.stop();
+    }
 }

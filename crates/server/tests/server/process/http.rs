@@ -246,6 +246,32 @@ fn the_page_tells_standbys_from_the_callers_of_a_stuck_key() {
 }
 
 #[test]
+fn waiting_sets_do_not_hide_their_blocker_from_the_page() {
+    let (server, http) = start(&[]);
+    let mut client = Client::open(server.address());
+    for number in 1..=10 {
+        client.take(number, &format!("older-{number}"), 250);
+    }
+    client.take(11, "blocker", 250);
+
+    let free: Vec<_> = (0..12).map(|number| format!("free-{number:02}")).collect();
+    let free: Vec<_> = free.iter().map(String::as_str).collect();
+    client.send(&acquire_set(12, 250, 250, &[&["blocker"], &free[..]].concat()));
+    client.send(&acquire_set(13, 250, 250, &free));
+
+    eventually("both sets wait", || live(http)["longest_lines"][1]["waiters"] == 2);
+    assert_eq!(live(http)["longest_lines"][0]["key"], "blocker");
+}
+
+#[test]
+fn the_page_knows_whether_the_holders_are_unknown() {
+    for (action, is_unknown) in [("grant", false), ("wait", true)] {
+        let (_server, http) = start(&["--on-missing-state", action]);
+        assert_eq!(live(http)["has_unknown_holders"], is_unknown);
+    }
+}
+
+#[test]
 fn wrong_requests_are_refused() {
     let (_server, http) = start(&[]);
     let mut endless = "GET / HTTP/1.1\r\nCookie: ".to_owned();

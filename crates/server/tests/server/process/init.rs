@@ -2,10 +2,12 @@
 
 use super::advice::assert_steps;
 use super::old_directories::Fixture;
-use super::rig::run;
+use super::rig::{Ended, PROGRAM, end, run};
 use super::safe_restarts::{Outcome, Site, Storage};
 use std::fs;
 use std::os::unix::fs::{MetadataExt, PermissionsExt, chown, symlink};
+use std::os::unix::process::CommandExt;
+use std::process::{Command, Stdio};
 
 /// The `token_ceiling` in the `state` file of the site's directory.
 fn token_ceiling(site: &Site) -> u64 {
@@ -131,4 +133,60 @@ fn it_acts_as_the_owner_of_the_directory() {
     let ended = run(&["init", "--wait", "--state-dir", volume.to_str().expect("text")], &[]);
     assert_eq!(ended.status.success(), !is_root);
     assert_eq!(fs::read(site.path("secret")).expect("ours").is_empty(), is_root);
+}
+
+/// Runs the first command in an error's backticks, for the server's user.
+fn follow_advice(ended: &Ended, user: u32) {
+    assert_eq!((ended.status.code(), &*ended.output), (Some(1), ""));
+    let command = ended.errors.split('`').nth(1).expect("a command");
+    let script = command.replace("USER", &user.to_string());
+    assert!(Command::new("sh").args(["-c", &script]).status().expect("sh").success(), "{script}");
+}
+
+/// Anyone but root only tests that `init` accepts such directories of their own.
+#[test]
+fn ready_means_that_the_servers_user_can_start() {
+    const SERVER: u32 = 54_321;
+    let is_root = rustix::process::geteuid().is_root();
+    let site = Site::new(false, Storage::Plain);
+    fs::set_permissions(site.path(""), fs::Permissions::from_mode(0o755)).expect("ours");
+    // That user may not be allowed into the directory of the build.
+    assert!(
+        Command::new("cp").arg(PROGRAM).arg(site.path("server")).status().expect("cp").success()
+    );
+
+    // Open to all, with an fsGroup, below such a directory, and with a file that root has restored.
+    for (index, (mode, owner, group, below)) in [
+        (0o777, 0, 0, ""),
+        (0o2770, 0, SERVER, ""),
+        (0o2770, 0, SERVER, "below"),
+        (0o700, SERVER, 0, ""),
+    ]
+    .into_iter()
+    .enumerate()
+    {
+        let volume = site.path(&index.to_string());
+        fs::create_dir(&volume).expect("ours");
+        assert_eq!(chown(&volume, Some(owner), Some(group)).is_ok(), is_root);
+        fs::set_permissions(&volume, fs::Permissions::from_mode(mode)).expect("ours");
+        if owner == SERVER {
+            fs::write(volume.join("locks"), "").expect("ours");
+        }
+
+        let directory = volume.join(below).display().to_string();
+        let init = || run(&["init", "--wait", "--state-dir", &directory], &[]);
+        if is_root {
+            follow_advice(&init(), SERVER);
+        }
+        assert_steps(&init().output, &["is ready"]);
+
+        let mut check = Command::new(site.path("server"));
+        check.args(["check", "--listen=127.0.0.1:0", "--state-dir", &directory]).env_clear();
+        check.stdout(Stdio::piped()).stderr(Stdio::piped());
+        if is_root {
+            check.uid(SERVER).gid(SERVER);
+        }
+        let checked = end(check);
+        assert!(checked.status.success(), "{directory}: {}", checked.errors);
+    }
 }

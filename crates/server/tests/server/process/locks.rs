@@ -1,6 +1,7 @@
 //! `ticketing-server locks` and `release` on a single server.
 
 use super::rig::{Ended, PROGRAM, Server, run};
+use super::safe_restarts::{Site, Storage};
 use crate::support::{
     Client, PATIENCE, acquire, acquire_set, eventually, id, release, release_set,
 };
@@ -249,17 +250,6 @@ fn a_program_that_asks_for_nothing_gets_the_status() {
 }
 
 #[test]
-fn a_server_that_does_not_know_the_locks_of_its_predecessor_says_so() {
-    let home = tempfile::tempdir().expect("a directory");
-    std::fs::write(home.path().join("state"), "damaged").expect("written");
-    let directory = home.path().to_str().expect("text");
-    let socket = format!("{directory}/admin");
-    let _server = Server::start(&["--state-dir", directory, "--admin-socket", &socket]);
-    let errors = run(&["locks", "--admin-socket", &socket], &[]).errors;
-    assert!(errors.contains("incomplete, because the server is not ready"), "{errors}");
-}
-
-#[test]
 fn the_token_of_a_release_is_not_taken_for_the_secret() {
     let errors = run(&["release", "k"], &[]).errors;
     assert!(errors.contains("--token") && !errors.contains("TICKETING_TOKEN"), "{errors}");
@@ -303,4 +293,20 @@ fn a_limit_of_0_does_not_claim_that_no_key_is_held() {
     rig.client().take(1, "k", 60);
     let listed = rig.run(&["locks", "--limit", "0"]).output;
     assert!(listed.starts_with("KEY ") && listed.lines().count() == 1, "{listed}");
+}
+
+#[test]
+fn no_key_is_called_free_while_the_old_holders_are_unknown() {
+    for storage in [Storage::Plain, Storage::Durable] {
+        let mut site = Site::new(false, Storage::Plain);
+        site.start_with_holder().0.kill();
+        site.storage = storage;
+        let _server = site.start(&[]);
+
+        for command in [&["locks"][..], &["locks", "seat"], &["locks", "--json"]] {
+            let listed = site.run(command);
+            assert_eq!((listed.status.code(), &*listed.output), (Some(1), ""), "{command:?}");
+            assert!(listed.errors.contains("the old holders are unknown"), "{}", listed.errors);
+        }
+    }
 }

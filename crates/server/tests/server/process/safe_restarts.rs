@@ -34,7 +34,7 @@ pub(super) enum Outcome {
 /// A machine with an address, a temporary directory and perhaps a state directory for its server.
 pub(super) struct Site {
     home: TempDir,
-    address: SocketAddr,
+    pub(super) address: SocketAddr,
     listens_on_network: bool,
     pub(super) storage: Storage,
     /// The name of the state directory.
@@ -53,11 +53,11 @@ impl Site {
         self.home.path().join(name)
     }
 
-    fn default_place(&self) -> PathBuf {
+    pub(super) fn default_place(&self) -> PathBuf {
         self.path(&format!("tmp/ticketing-{}", rustix::process::geteuid().as_raw()))
     }
 
-    fn default_directory(&self) -> PathBuf {
+    pub(super) fn default_directory(&self) -> PathBuf {
         self.default_place().join(format!("{}.state", self.address.port()))
     }
 
@@ -165,8 +165,8 @@ impl Event {
         Self::OtherSetting,
     ];
 
-    /// What the next start must do. `None` if the event doesn't apply, or if it is one of those
-    /// that a server cannot notice.
+    /// What the next start must do. `None` if the event doesn't apply, or if a server cannot notice
+    /// it once its clients have disconnected.
     fn outcome(self, site: &Site, is_killed: bool) -> Option<Outcome> {
         let undisturbed = match (site.storage, site.listens_on_network, is_killed) {
             (Storage::None, true, _) | (Storage::None | Storage::Plain, _, true) => Outcome::Waits,

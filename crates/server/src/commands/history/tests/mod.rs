@@ -176,6 +176,23 @@ fn the_limit_hides_no_lock_or_gap_that_may_overlap_the_rows_shown() {
 }
 
 #[test]
+fn a_forgotten_lock_does_not_outlast_the_wait_of_the_next_process() {
+    let crashes = "a1+1#1 b2*0#0 b7+2#1 c8*0#0 c13+3#1 d14*0#0";
+    for (last, expected) in [
+        ("d18+4#1 d18-4#2", "… [07-08] 3:13- [13-14] 4:18-18 [18-]"),
+        ("d30+4#1 d31-4#2", "… [13-14] 4:30-31 [31-]"),
+        // The old process is still running.
+        ("c29*9#2 d30+4#1 d31-4#2", "… [07-08] 3:13- [-14] 4:30-31 [31-]"),
+    ] {
+        assert_eq!(ask(&[crashes, last], Time::MAX, 1), expected);
+    }
+
+    // A server that was already running is no successor, so the two may both have a holder.
+    let unrelated = "b0*0#0 b30+7#1 b31-7#2";
+    assert_eq!(ask(&["a1+1#1", unrelated], Time::MAX, 1), "[-01] 1:01- [-00] 7:30-31 [31-]");
+}
+
+#[test]
 fn the_limit_applies_to_each_side_but_hides_no_lock_that_may_be_the_holder() {
     let calm = ["a1+1#1 a2-1#2 a3+2#3 a4-2#4 a5+3#5 a6-3#6 a7+4#7"];
     assert_eq!(ask(&calm, time("3"), 1), "[-01] … 2:03-04 3:05-06 …");

@@ -304,7 +304,7 @@ function showWaits(card, live) {
 function showWaiters(card, live) {
   showChart(card, live, {
     figure: number(live.waiters),
-    remark: `with ${counted(live.locks, "lock")} held`,
+    remark: live.has_unknown_holders ? "the old holders are unknown" : `with ${counted(live.locks, "lock")} held`,
     series: [(sample) => sample.waiters],
     format: number,
     topMin: 1,
@@ -398,6 +398,11 @@ function showKeys(card, lines, count, textForNone) {
   find(".empty", card).hidden = rows.length > 0;
 }
 
+function showHolders(card, live) {
+  const unknown = "The old holders are unknown, and may still be working. The server is waiting for their leases to expire.";
+  showKeys(card, live.oldest_holders, live.locks, live.has_unknown_holders ? unknown : "No keys are held.");
+}
+
 // The whole page
 
 const CARDS = {
@@ -408,7 +413,7 @@ const CARDS = {
   "#process": showProcess,
   "#events": showEvents,
   "#lines": (card, live) => showKeys(card, live.longest_lines, live.waiters, "No requests are waiting."),
-  "#holders": (card, live) => showKeys(card, live.oldest_holders, live.locks, "No keys are held."),
+  "#holders": showHolders,
 };
 
 /** The time of the figures on the page, by the browser's clock. */

@@ -1,6 +1,7 @@
 //! A state directory that another server or cluster has used before.
 
 use super::rig::Cluster;
+use crate::process::advice::assert_steps;
 use crate::process::old_directories::Fixture;
 use crate::process::rig::{Ended, run};
 use crate::support::{Client, PATIENCE, acquire, connect, eventually, id, now, release};
@@ -293,4 +294,82 @@ fn another_number_of_slots_for_the_same_id_is_refused_and_the_old_list_brings_th
     }
     set_up.start().cluster.ready(0);
     set_up.cluster.expect_held("k", token);
+}
+
+/// Stops a node, and treats its directory as that of a single server that was restored.
+fn init_wait(set_up: &mut SetUp<'_>, slot: usize) {
+    set_up.cluster.take(slot).and_then(|process| process.stop(PATIENCE)).expect("it exits");
+    assert!(run(&["init", "--wait"], &set_up.settings(slot)).status.success());
+}
+
+fn expect_refusal(set_up: &SetUp<'_>) {
+    // A server that is not refused would run for ever.
+    for command in [&["check"][..], &[], &[]] {
+        let Ended { status, errors, .. } = set_up.run(command, &[]);
+        assert_eq!(status.code(), Some(1), "{command:?}: {errors}");
+        assert_steps(&errors, &["are healthy, empty this directory", "majority", "begin-again"]);
+    }
+}
+
+#[test]
+fn a_member_refuses_the_wait_of_init_until_its_directory_is_emptied() {
+    let home = home();
+    let mut set_up = SetUp::new(&home, 3, true);
+    let token = set_up.start().take("k", 250);
+    init_wait(&mut set_up, 0);
+    expect_refusal(&set_up);
+
+    std::fs::remove_dir_all(home.path().join("0")).expect("ours");
+    set_up.start_node(0);
+    set_up.cluster.ready(0);
+    set_up.cluster.expect_held("k", token);
+}
+
+#[test]
+fn restored_members_refuse_the_wait_of_init_until_they_begin_again() {
+    let home = home();
+    let mut set_up = SetUp::new(&home, 3, true);
+    set_up.start().take("k", 250);
+
+    // After the first round, the tokens are ahead of the clock, and `init` can only match them.
+    for _ in 0..2 {
+        (0..3).for_each(|slot| init_wait(&mut set_up, slot));
+        expect_refusal(&set_up);
+
+        for slot in 0..3 {
+            let settings = [&set_up.cluster.settings(slot), &set_up.settings(slot)[..]].concat();
+            assert!(run(&["cluster", "begin-again"], &settings).status.success());
+        }
+        set_up.start();
+        set_up.cluster.wait_for_acknowledgements();
+        set_up.kill();
+        set_up.start();
+        (0..3).for_each(|slot| set_up.cluster.waits_for(slot, &["leases"]));
+    }
+}
+
+#[test]
+fn a_single_server_continues_above_a_drained_cluster_that_came_after_it() {
+    for is_durable in [false, true] {
+        let home = home();
+        let mut single = SetUp::new(&home, 1, is_durable);
+        single.start().cluster.ready(0);
+        single.stop();
+
+        // A node's token covers this record, so it is ahead of the clock, as after `begin-again`.
+        let directory = home.path().join("0");
+        let own_record = ["state", "locks"].map(|name| std::fs::read(directory.join(name)));
+        let ahead = Fixture::read("27d0bd6", "single-stopped-ahead");
+        ahead.copy(0, &directory);
+        let mut cluster = SetUp::new(&home, 3, true);
+        cluster.start();
+        (0..3).for_each(|slot| drop(cluster.cluster.ready(slot)));
+        cluster.cluster.wait_for_acknowledgements();
+        cluster.stop();
+
+        for (name, content) in ["state", "locks"].into_iter().zip(own_record) {
+            std::fs::write(directory.join(name), content.expect("saved")).expect("ours");
+        }
+        assert!(single.start().take("k", 1) > ahead.last_token());
+    }
 }

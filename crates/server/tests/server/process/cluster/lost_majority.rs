@@ -51,7 +51,7 @@ fn after_the_loss_of_most_directories_only_the_command_begins_again() {
     for slot in 0..NODE_COUNT {
         cluster.waits_for(slot, &["the leases from before a crash"]);
         let locks = run(&["locks", "--json"], &cluster.settings(slot));
-        assert!(locks.status.success() && locks.output.is_empty(), "{}", locks.output);
+        assert!(!locks.status.success() && locks.output.is_empty(), "{}", locks.output);
         cluster.wait_for_log(slot, &["WARN", "starting over", "from before a crash"]);
     }
 }

@@ -1,4 +1,4 @@
-//! Nodes without state directories that all restart within the bootstrap window.
+//! Nodes that all restart without their state within the bootstrap window.
 
 use super::rig::{Cluster, NODE_COUNT};
 use crate::process::rig::run;
@@ -118,7 +118,7 @@ fn a_node_leaves_its_file_if_the_place_has_become_usable() {
     (0..NODE_COUNT).for_each(|slot| drop(cluster.ready(slot)));
 
     let temporary = temporary_directory(&cluster, 0);
-    fs::remove_dir(&temporary).expect("empty");
+    fs::remove_dir_all(&temporary).expect("ours");
     cluster.start(0, &[("TMPDIR", temporary.to_str().expect("text"))]);
     cluster.ready(0);
     fs::create_dir(&temporary).expect("ours");
@@ -128,10 +128,43 @@ fn a_node_leaves_its_file_if_the_place_has_become_usable() {
 }
 
 #[test]
-fn nodes_with_directories_leave_no_file() {
+fn nodes_that_had_directories_wait_after_a_mistyped_or_forgotten_path() {
+    for has_directories in [false, true] {
+        let mut cluster = Cluster::new();
+        start_all(&mut cluster, true);
+        (0..NODE_COUNT).for_each(|slot| drop(cluster.ready(slot)));
+        cluster.leader().1.take(1, "k", 250);
+
+        cluster.nodes.fill_with(|| None);
+        (0..NODE_COUNT).for_each(|slot| fs::remove_dir_all(cluster.directory(slot)).expect("ours"));
+        start_all(&mut cluster, has_directories);
+        expect_wait(&cluster);
+    }
+}
+
+#[test]
+fn a_node_with_a_directory_needs_no_place_for_its_file() {
     let mut cluster = Cluster::new();
-    start_all(&mut cluster, true);
+    let missing = cluster.path("missing").display().to_string();
+    for slot in 0..NODE_COUNT {
+        let state = cluster.directory(slot).display().to_string();
+        cluster.start(slot, &[("TMPDIR", &missing), ("TICKETING_STATE_DIR", &state)]);
+    }
     (0..NODE_COUNT).for_each(|slot| drop(cluster.ready(slot)));
-    cluster.leader().1.take(1, "k", 250);
-    assert_eq!((0..NODE_COUNT).map(|slot| file_count(&cluster, slot)).sum::<usize>(), 0);
+    let (leader, mut client) = cluster.leader();
+    client.take(1, "k", 250);
+
+    cluster.stop_all();
+    assert!(!cluster.log(leader).contains("cannot create"));
+}
+
+/// A path that is too long stands for a disk without inodes: it is writable, but takes no file.
+#[test]
+fn a_place_is_only_usable_if_a_file_can_be_created_there() {
+    let cluster = Cluster::new();
+    let mut long = cluster.path("").display().to_string();
+    long += &"/.".repeat((libc::PATH_MAX as usize - 40 - long.len()) / 2);
+
+    let checked = run(&["check"], &[cluster.settings(0), vec![("TMPDIR", long)]].concat());
+    assert!(checked.errors.contains("will grant nothing for 282 s"), "{}", checked.errors);
 }
