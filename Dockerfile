@@ -1,5 +1,5 @@
 # The server and the command line, built from this checkout and statically linked. The published image comes from `cargo xtask dist`.
-FROM rust:1.95-bookworm AS build
+FROM rust:1.100-bookworm AS build
 WORKDIR /source
 COPY . .
 # The commit that `--version` prints.

@@ -26,10 +26,9 @@ impl Quota {
         Arc::new(Self { used: AtomicUsize::new(0), limit, emptied: Notify::new() })
     }
 
-    #[allow(deprecated, reason = "Rust 1.90 lacks `try_update`, the new name of `fetch_update`")]
     pub(crate) fn try_take(self: &Arc<Self>) -> Option<Permit> {
         let grow = |used| (used < self.limit).then_some(used + 1);
-        self.used.fetch_update(Ordering::AcqRel, Ordering::Acquire, grow).ok()?;
+        self.used.try_update(Ordering::AcqRel, Ordering::Acquire, grow).ok()?;
         Some(Permit { quota: Arc::clone(self) })
     }
 

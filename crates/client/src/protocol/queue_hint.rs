@@ -18,13 +18,10 @@ impl HintClock {
 
     /// Returns the timestamp for an acquire that is being sent for the first time. The timestamps
     /// are strictly increasing.
-    #[allow(deprecated, reason = "Rust 1.90 lacks `try_update`, the new name of `fetch_update`")]
     pub(crate) fn first(&self, now: Instant) -> NonZeroU64 {
         let now = self.microseconds(now);
         let after = |last: u64| now.max(last + 1);
-        let advance = |last| Some(after(last));
-        let (Ok(last) | Err(last)) =
-            self.first_last.fetch_update(Ordering::Relaxed, Ordering::Relaxed, advance);
+        let last = self.first_last.update(Ordering::Relaxed, Ordering::Relaxed, after);
         NonZeroU64::new(after(last)).expect("more than the last")
     }
 
