@@ -33,8 +33,8 @@ static const struct {
                                       "and the fingerprint if the URL has one; " COLON_HINT},
     [TICKETING_ERROR_NO_LEADER] = {"NoLeader",
                                    "no server grants locks now: an operator may be draining the service, "
-                                   "the cluster may have no leader, or old leases may have to end after a crash; "
-                                   "wait longer or try again; if it persists, "
+                                   "the cluster may have no leader, or old leases may have to end after a crash "
+                                   "or a start without saved state; wait longer or try again; if it persists, "
                                    "ticketing-server status shows the cause, such as a failed disk"},
     [TICKETING_ERROR_REJECTED] = {"Rejected", "the server rejected the request's values; check the server's version"},
     [TICKETING_ERROR_INSUFFICIENT_LEASE] =

@@ -50,7 +50,8 @@ Exit codes:
   65     the server rejected the request's values
   69     no server could be reached, or none is granting locks: the cluster has
          no leader, the service is waiting for old leases to expire after a
-         crash, or an operator has started a drain
+         crash or a start without saved state, or an operator has started a
+         drain
   70     a local error, such as reaching the process or open file limit
   75     the lock was not granted within --wait or --wait-max, or too little of
          its lease was left, or the server was at capacity, or the run was

@@ -158,8 +158,8 @@ async fn a_restarted_server_waits_for_old_leases() {
     let server = Server::start(refuse).await;
     let waiting = "69: ticketing: \
                    no server grants locks now: an operator may be draining the service, \
-                   the cluster may have no leader, or old leases may have to end after a crash; \
-                   wait longer or try again; if it persists, \
+                   the cluster may have no leader, or old leases may have to end after a crash \
+                   or a start without saved state; wait longer or try again; if it persists, \
                    ticketing-server status shows the cause, such as a failed disk";
     fails(server.address, &[], &[], waiting).await;
 }
