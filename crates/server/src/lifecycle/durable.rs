@@ -27,7 +27,7 @@ use ticketing_engine::cluster::membership::slot_history::BootstrapSettings;
 use ticketing_engine::cluster::node::{Node, NodeEvent, NodeSettings};
 use ticketing_engine::peer::ids::Incarnation;
 use ticketing_engine::requests::{Engine, EngineSettings};
-use ticketing_lock_core::{Instant, Loader, LockTable};
+use ticketing_lock_core::{Instant, LockTable};
 use tokio::time;
 use tracing::{Level, error, info, warn};
 
@@ -84,7 +84,8 @@ struct Opening<'a> {
 impl Opening<'_> {
     fn resume_or_create(&self) -> Result<(Store<DurableFiles>, StartupState), StartError> {
         let mut files = DurableFiles::new(open_state(self.choice, self.path)?)?;
-        let mut plan = self.plan(SavedLocks::Load(Loader::new(self.node.hash_seed, self.now)))?;
+        let mut plan =
+            self.plan(SavedLocks::Load { hash_seed: self.node.hash_seed, now: self.now })?;
         if plan.previous.end == RunEnd::InLog {
             let (store, startup) = self.open(files).map_err(|error| self.start_error(error))?;
             let reason = match startup.finding {

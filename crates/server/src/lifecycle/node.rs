@@ -17,8 +17,16 @@ use ticketing_engine::peer::version::Version;
 use ticketing_lock_core::Instant;
 use tracing::{info, warn};
 
-/// Creates the node, from its state directory if it has one. Also returns that directory, and the
-/// file that the node must create at its cluster's first grant.
+/// A node before it serves.
+pub(super) struct Started {
+    pub(super) locks: Node,
+    /// `None` without a state directory.
+    pub(super) store: Option<Store<NodeFiles>>,
+    /// The file that the node must create at its cluster's first grant.
+    pub(super) grant_file: Option<GrantFile>,
+}
+
+/// Creates the node, from its state directory if it has one.
 ///
 /// # Errors
 /// If the directory cannot be used. The message says what to do.
@@ -27,7 +35,7 @@ pub(super) fn start(
     config: &ClusterConfig,
     node_settings: NodeSettings,
     now: Instant,
-) -> Result<(Node, Option<Store<NodeFiles>>, Option<GrantFile>), StartError> {
+) -> Result<Started, StartError> {
     let names = |path| Names::new(path, &config.fingerprint());
     let path = settings.state_dir.as_deref();
     let files = path.map(|path| NodeFiles::open(names(path))).transpose()?;
@@ -51,7 +59,7 @@ pub(super) fn start(
         node.assume_old_leases();
     }
     let grant_file = plan.leaves_file.then(|| GrantFile::of(settings, config));
-    Ok((node, store, grant_file))
+    Ok(Started { locks: node, store, grant_file })
 }
 
 fn report(finding: Finding, path: &Path, config: &ClusterConfig) {

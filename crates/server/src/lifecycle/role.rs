@@ -375,7 +375,8 @@ fn cluster_node(
             "running without a state directory, so locks are only kept in memory"
         );
     }
-    let (locks, store, grant_file) = node::start(settings, &config, node_settings, now)?;
+    let node::Started { locks, store, grant_file } =
+        node::start(settings, &config, node_settings, now)?;
 
     let mut engine = Engine::over(locks, connection_count_max, in_flight_count_max);
     engine.allow_long_holds(settings.long_holds);

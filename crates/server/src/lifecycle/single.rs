@@ -17,7 +17,6 @@ use crate::storage::single::{RunEnd, StateDir};
 use std::path::Path;
 use std::sync::Arc;
 use ticketing_engine::requests::{Engine, Persisted};
-use ticketing_lock_core::Loader;
 use tokio::time;
 use tracing::{error, info, warn};
 
@@ -53,8 +52,8 @@ fn start_with(
 ) -> Result<SingleServer, StartError> {
     let mut engine_settings = engine_settings(settings, clock.now())?;
     let state = choice.directory.as_deref().map(|path| open_state(choice, path)).transpose()?;
-    let loader = Loader::new(engine_settings.hash_seed, clock.now());
-    let plan = decide(survey::of_single(choice, SavedLocks::Load(loader))?)?;
+    let locks = SavedLocks::Load { hash_seed: engine_settings.hash_seed, now: clock.now() };
+    let plan = decide(survey::of_single(choice, locks)?)?;
     report(&plan);
 
     engine_settings.token_floor = plan.token_floor;

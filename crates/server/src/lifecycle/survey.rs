@@ -12,11 +12,12 @@ use crate::storage::grant_file::GrantFile;
 use crate::storage::node_files::Names;
 use crate::storage::single::{Predecessor, RunEnd, StateDir, read_record};
 use std::path::Path;
-use ticketing_lock_core::Loader;
+use ticketing_lock_core::{Instant, Loader};
 
 /// What to do with the locks that the last single server has saved.
 pub(crate) enum SavedLocks {
-    Load(Loader),
+    /// Restore them, with leases that resume at `now`.
+    Load { hash_seed: [u8; 16], now: Instant },
     /// Don't read them, and assume that they are intact.
     Skip,
     /// Keep only the run's tokens, and assume that any key may be held for the longest lease.
@@ -59,7 +60,10 @@ fn own_record(
     is_outdated: bool,
 ) -> Result<Option<Predecessor>, StateError> {
     let is_discarded = matches!(locks, SavedLocks::Discard);
-    let loader = if let SavedLocks::Load(loader) = locks { Some(loader) } else { None };
+    let loader = match locks {
+        SavedLocks::Load { hash_seed, now } => Some(Loader::new(hash_seed, now)),
+        SavedLocks::Skip | SavedLocks::Discard => None,
+    };
     let own = read_record(path, loader)?;
 
     let token = own.as_ref().map_or(0, |run| run.persisted.token_ceiling);
