@@ -2,9 +2,7 @@
 
 use crate::error::TokenError;
 use crate::token_list::{TokenForms, TokenList};
-use crate::token_set::TokenSet;
 use std::fmt;
-use std::path::Path;
 
 /// Size of a proof, which is one BLAKE3 hash.
 pub const PEER_PROOF_SIZE_BYTES: usize = 32;
@@ -26,7 +24,6 @@ pub enum PeerSide {
 pub struct PeerTokens {
     /// The key derived from each token form, in the order that [`Self::form_count`] describes.
     keys: Vec<[u8; 32]>,
-    set: TokenSet,
 }
 
 impl PeerTokens {
@@ -35,36 +32,15 @@ impl PeerTokens {
     /// # Errors
     /// Fails if the token is too short or too long, or has several lines.
     pub fn from_value(name: &str, value: &str) -> Result<Self, TokenError> {
-        TokenList::from_value(name, value).map(Self::new)
+        TokenList::from_value(name, value).map(|list| Self::new(list.tokens()))
     }
 
-    /// Reads the content of a file with one token per line, newest first.
-    /// `path` is only used in messages.
-    ///
-    /// # Errors
-    /// Fails if the content is empty or too large, or contains an invalid token.
-    pub fn from_content(path: &Path, content: &[u8]) -> Result<Self, TokenError> {
-        TokenList::from_content(path, content).map(Self::new)
-    }
-
-    fn new(list: TokenList) -> Self {
-        let forms = || list.tokens().iter().map(TokenForms::forms);
+    /// Derives the keys of at least one token, newest first.
+    pub fn new(tokens: &[TokenForms]) -> Self {
+        let forms = || tokens.iter().map(TokenForms::forms);
         let first = forms().flat_map(|forms| forms.take(1));
         let all = first.chain(forms().flat_map(|forms| forms.skip(1)));
-        let keys = all.map(|form| blake3::derive_key(KEY_CONTEXT, form)).collect();
-        Self { keys, set: TokenSet::new(list) }
-    }
-
-    /// Returns the peer tokens as a [`TokenSet`], so the server can compare them with client
-    /// tokens.
-    pub const fn as_token_set(&self) -> &TokenSet {
-        &self.set
-    }
-
-    /// Returns the number of tokens, at least one.
-    /// A token with two [forms](TokenForms) counts once.
-    pub fn count(&self) -> usize {
-        self.set.count()
+        Self { keys: all.map(|form| blake3::derive_key(KEY_CONTEXT, form)).collect() }
     }
 
     /// Returns how many [forms](TokenForms) (spellings) of the tokens a dialer can try. A token
@@ -72,11 +48,6 @@ impl PeerTokens {
     /// starting with the first form of every token, followed by any second forms.
     pub fn form_count(&self) -> usize {
         self.keys.len()
-    }
-
-    /// Returns the [warnings](TokenList::warnings) about the file or variable.
-    pub fn warnings(&self) -> &[String] {
-        self.set.warnings()
     }
 
     /// Returns the proof for a handshake: the BLAKE3 hash of `side` and both hello messages, with a
@@ -144,7 +115,8 @@ mod tests {
     fn tokens_are_read_from_a_file() {
         let content = b"the newest peer token\nan older peer token\n";
         let proof = tokens("an older peer token").prove(0, PeerSide::Dialer, b"hellos");
-        let read = PeerTokens::from_content(Path::new("tokens"), content).expect("two tokens");
+        let read = TokenList::from_content("tokens".as_ref(), content).expect("two tokens");
+        let read = PeerTokens::new(read.tokens());
         assert_eq!(read.verify(PeerSide::Dialer, b"hellos", &proof), Some(1));
     }
 
@@ -153,7 +125,7 @@ mod tests {
         let (ours, theirs) = (tokens("our token, 16 bytes"), tokens("their token, 16 bytes"));
         let proof = theirs.prove(0, PeerSide::Dialer, b"hellos");
         assert_eq!(ours.verify(PeerSide::Dialer, b"hellos", &proof), None);
-        let both = PeerTokens { keys: [&ours.keys[..], &theirs.keys].concat(), ..ours };
+        let both = PeerTokens { keys: [&ours.keys[..], &theirs.keys].concat() };
         assert_eq!(both.verify(PeerSide::Dialer, b"hellos", &proof), Some(1));
         assert_eq!(both.prove(1, PeerSide::Dialer, b"hellos"), proof);
     }

@@ -74,11 +74,12 @@ fn servers_accept_all_forms_and_clients_try_the_literal_one_first() {
 #[test]
 fn peers_accept_all_forms_and_try_the_literal_ones_first() {
     for case in cases().iter().filter(|case| case["expect"] == "ok") {
-        let peer = read(case, PeerTokens::from_content, PeerTokens::from_value).expect("tokens");
+        let list = read(case, TokenList::from_content, TokenList::from_value).expect("tokens");
+        let peer = PeerTokens::new(list.tokens());
         let tokens = expected_forms(case);
         let nth = |at: usize| tokens.iter().filter_map(move |forms| forms.get(at));
         let forms: Vec<_> = nth(0).chain(nth(1)).collect();
-        assert_eq!((peer.count(), peer.form_count()), (tokens.len(), forms.len()), "{case}");
+        assert_eq!(peer.form_count(), forms.len(), "{case}");
         for (index, form) in forms.into_iter().enumerate() {
             let key = blake3::derive_key("ticketing peer token v1", form);
             let proof = *blake3::keyed_hash(&key, b"Dhellos").as_bytes();

@@ -2,7 +2,7 @@
 
 use super::identity::Identity;
 use super::provider::provider;
-use super::{Facts, Loaded, ReadFile, TlsError};
+use super::{Loaded, ReadFile, TlsError};
 use rustls::ServerConfig;
 use rustls::server::NoServerSessionStorage;
 use rustls::sign::SingleCertAndKey;
@@ -26,5 +26,5 @@ pub(super) fn server_config(
     // other clients.
     config.session_storage = Arc::new(NoServerSessionStorage {});
     config.send_tls13_tickets = 0;
-    Ok(Loaded::new(config, Facts::Certificate(identity.certificate)))
+    Ok(Loaded::new(config, identity.certificate))
 }

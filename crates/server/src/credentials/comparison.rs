@@ -4,10 +4,8 @@
 //! Each node reports one number per setting. For tokens and rights, the number is a short hash that
 //! is keyed with the peer token and never displayed, so it can't be used to guess tokens.
 
-use super::applications::Applications;
-use super::client_tokens::ClientTokens;
-use super::named_operators::NamedOperators;
-use super::operator_tokens::OperatorTokens;
+use super::Current;
+use super::tokens::{Form, Role, Tokens};
 use crate::config::Settings;
 use std::fmt;
 use std::sync::Arc;
@@ -18,8 +16,8 @@ use ticketing_engine::cluster::health::settings::ComparedSettings;
 /// releases match them by position.
 pub(crate) const COMPARED: &[Compared] = &[
     internal("peer_token", Number::Key),
-    client_facing("client_tokens", Number::Keyed(|own| own.hash_of_client_tokens())),
-    client_facing("rights", Number::Keyed(OwnSettings::hash_of_rights)),
+    client_facing("client_tokens", Number::Keyed(|own| own.hashes.of_clients)),
+    client_facing("rights", Number::Keyed(|own| own.hashes.of_rights)),
     client_facing("tls", Number::Plain(|settings| settings.tls_cert.is_some().into())),
     client_facing("long_holds", Number::Plain(|settings| settings.long_holds.into())),
     client_facing("durable", Number::Plain(|settings| settings.state_dir.is_some().into())),
@@ -28,9 +26,9 @@ pub(crate) const COMPARED: &[Compared] = &[
     client_facing("max_waiters_per_key", Number::Plain(|settings| settings.max_waiters_per_key)),
     client_facing("max_in_flight", Number::Plain(|settings| settings.max_in_flight)),
     internal("removed_token_grace", Number::Plain(grace_seconds)),
-    internal("operator_tokens", Number::Keyed(|own| own.hash_of_operator_tokens())),
+    internal("operator_tokens", Number::Keyed(|own| own.hashes.of_operators)),
     internal("auto_step_down", Number::Plain(|settings| settings.auto_step_down.into())),
-    internal("log_grants", Number::Keyed(|own| own.hash_of_logged_keys())),
+    internal("log_grants", Number::Keyed(OwnSettings::hash_of_logged_keys)),
 ];
 /// Domain separation prefix. No peer handshake message starts with it, so the hash of a setting
 /// can't be used as an authentication proof.
@@ -48,7 +46,7 @@ enum Number {
     /// A fingerprint of the peer token with which the hashes are keyed. It must come first.
     Key,
     /// A hash, which can be compared only between nodes that have the same key.
-    Keyed(fn(&mut OwnSettings) -> blake3::Hash),
+    Keyed(fn(&OwnSettings) -> blake3::Hash),
     Plain(fn(&Settings) -> u32),
 }
 
@@ -70,23 +68,23 @@ pub(crate) fn client_facing_flags() -> Vec<bool> {
 
 /// Computes the numbers that this node reports to its peers for the settings in [`COMPARED`].
 pub(crate) struct OwnSettings {
-    tokens: ClientTokens,
-    operators: Option<OperatorTokens>,
+    tokens: Arc<Current<Tokens>>,
     settings: Box<Settings>,
-    /// The cached hash of the rights, so that a large rights file is only hashed after a reload.
-    rights: Option<(Arc<Applications>, blake3::Hash)>,
+    /// Kept, so that a large rights file is only hashed after a reload.
+    hashes: Hashes,
 }
 
 impl OwnSettings {
-    pub(crate) fn new(
-        settings: &Settings,
-        tokens: ClientTokens,
-        operators: Option<OperatorTokens>,
-    ) -> Self {
-        Self { tokens, operators, settings: Box::new(settings.clone()), rights: None }
+    pub(crate) fn new(settings: &Settings, tokens: Arc<Current<Tokens>>) -> Self {
+        Self { hashes: Hashes::of(tokens.get()), tokens, settings: Box::new(settings.clone()) }
     }
 
     pub(crate) fn numbers(&mut self, peer_tokens: &PeerTokens) -> Vec<u32> {
+        let tokens = self.tokens.get();
+        if !Arc::ptr_eq(&tokens, &self.hashes.tokens) {
+            self.hashes = Hashes::of(tokens);
+        }
+
         let keyed = |content: &[u8]| {
             let hash = peer_tokens.prove(0, PeerSide::Dialer, &[CONTEXT, content].concat());
             u32::from_be_bytes(*hash.first_chunk().expect("4 of 32 bytes"))
@@ -99,29 +97,9 @@ impl OwnSettings {
         numbers.collect()
     }
 
-    fn hash_of_client_tokens(&self) -> blake3::Hash {
-        let forms = self.tokens.of_settings().into_iter().flat_map(|token| token.forms);
-        hash_set(forms.map(blake3::Hash::from_bytes))
-    }
-
-    /// Named operators count here and not as `rights`, which affect the choice of a leader.
-    fn hash_of_operator_tokens(&self) -> blake3::Hash {
-        let unlimited = self.operators.iter().flat_map(OperatorTokens::of_settings);
-        let forms = unlimited.flat_map(|token| token.forms).map(blake3::Hash::from_bytes);
-        hash_set(forms.chain(hash_each_operator(self.tokens.applications().operators())))
-    }
-
     fn hash_of_logged_keys(&self) -> blake3::Hash {
         let prefixes = self.settings.log_grants.iter().flat_map(|keys| keys.prefixes());
         hash_set(prefixes.map(|prefix| blake3::hash(prefix.as_bytes())))
-    }
-
-    fn hash_of_rights(&mut self) -> blake3::Hash {
-        let applications = self.tokens.applications();
-        let known = self.rights.take().filter(|(hashed, _)| Arc::ptr_eq(hashed, &applications));
-        let rights = known.map_or_else(|| hash_rights(&applications), |(_, hash)| hash);
-        self.rights = Some((applications, rights));
-        rights
     }
 }
 
@@ -129,29 +107,49 @@ fn grace_seconds(settings: &Settings) -> u32 {
     settings.removed_token_grace.as_secs().try_into().unwrap_or(u32::MAX)
 }
 
-/// Hashes each token's rights, independently of the order and layout of the rights file.
-fn hash_rights(applications: &Applications) -> blake3::Hash {
-    hash_set(applications.tokens().iter().flat_map(|token| {
-        let mut rights = blake3::Hasher::new();
-        rights.update(&token.rights.connection_count_max().unwrap_or(0).to_be_bytes());
-        // A line feed is a safe separator, because names and prefixes can't contain one.
-        for text in [token.rights.name().as_bytes()].into_iter().chain(token.rights.prefixes()) {
-            rights.update(text).update(b"\n");
-        }
-        token.ids().map(move |id| rights.clone().update(id).finalize())
-    }))
+/// The hashes of `tokens`, which don't depend on the order or layout of the files.
+struct Hashes {
+    tokens: Arc<Tokens>,
+    of_clients: blake3::Hash,
+    of_rights: blake3::Hash,
+    /// Named operators count here and not as rights, which affect the choice of a leader.
+    of_operators: blake3::Hash,
 }
 
-/// Hashes each token of a named operator together with that operator's name and rights.
-fn hash_each_operator(operators: &NamedOperators) -> impl Iterator<Item = blake3::Hash> {
-    operators.tokens().iter().flat_map(|token| {
-        let mut rights = blake3::Hasher::new();
-        rights.update(&[token.rights.may_release().into()]);
-        for text in [token.rights.name().as_bytes()].into_iter().chain(token.rights.prefixes()) {
-            rights.update(text).update(b"\n");
+impl Hashes {
+    fn of(tokens: Arc<Tokens>) -> Self {
+        let hash = |is_chosen: fn(&Role) -> bool| {
+            hash_set(tokens.forms.iter().filter(|form| is_chosen(&form.role)).map(hash_form))
+        };
+        Self {
+            of_clients: hash(|role| matches!(role, Role::Client)),
+            of_rights: hash(|role| matches!(role, Role::Application(_))),
+            of_operators: hash(|role| matches!(role, Role::Operator | Role::NamedOperator(_))),
+            tokens,
         }
-        token.ids().map(move |id| rights.clone().update(id).finalize())
-    })
+    }
+}
+
+/// Hashes a token together with the name and the rights of its application or operator.
+fn hash_form(Form { role, id, .. }: &Form) -> blake3::Hash {
+    let mut hasher = blake3::Hasher::new();
+    let (name, prefixes) = match role {
+        Role::Application(rights) => {
+            hasher.update(&rights.connection_count_max().unwrap_or(0).to_be_bytes());
+            (rights.name(), Vec::from_iter(rights.prefixes()))
+        }
+        Role::NamedOperator(rights) => {
+            hasher.update(&[rights.may_release().into()]);
+            (rights.name(), Vec::from_iter(rights.prefixes()))
+        }
+        Role::Client | Role::Operator | Role::Peer => return blake3::Hash::from_bytes(*id),
+    };
+
+    // A line feed is a safe separator, because names and prefixes can't contain one.
+    for text in [name.as_bytes()].into_iter().chain(prefixes) {
+        hasher.update(text).update(b"\n");
+    }
+    hasher.update(id).finalize()
 }
 
 fn hash_set(members: impl Iterator<Item = blake3::Hash>) -> blake3::Hash {

@@ -2,33 +2,19 @@
 
 use std::fmt;
 use std::path::{Path, PathBuf};
-use ticketing_auth::{TokenError, visible_path};
+use ticketing_auth::visible_path;
 
 /// A token or a certificate that cannot be used.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum CredentialError {
-    /// The rights file can't be used.
-    #[error(transparent)]
-    Rights(#[from] RightsError),
     /// A certificate or its key can't be used.
     #[error(transparent)]
     Tls(#[from] TlsError),
-    /// A token or its file can't be used.
-    #[error(transparent)]
-    Token(#[from] TokenError),
-    /// Others could guess a token, and other hosts can reach the server.
+    /// A token, its file or the rights file can't be used.
     #[error("{0}")]
-    GuessableToken(String),
-    /// An operator's token is also a client token.
-    #[error("{0}")]
-    SharedToken(String),
+    Tokens(String),
 }
-
-/// The rights file cannot be used.
-#[derive(Debug, thiserror::Error)]
-#[error("{0}")]
-pub struct RightsError(pub(super) String);
 
 /// The TLS files cannot be used.
 #[derive(Debug, thiserror::Error)]

@@ -1,139 +1,90 @@
-//! Loads token and certificate files, and watches them for changes. Changes are detected by
-//! content, because a mounted secret may change without getting a new modification time.
+//! All the token, rights and certificate files that the server is using. A changed certificate is
+//! detected by content, because a mounted secret may change without a new modification time.
 
-use super::client_tokens::ClientTokens;
-use super::loaded::{Facts, Loaded, ReadFile};
-use super::operator_tokens::OperatorTokens;
-use super::overlap::{Overlap, Peers};
-use super::{CredentialError, Current};
-use crate::limits::CREDENTIAL_FILE_SIZE_BYTES_MAX;
+use super::loaded::{Loaded, Occasion, ReadFile};
+use super::token_watch::TokenWatch;
+use super::tokens::Tokens;
+use super::{Certificate, Current, TlsError};
+use crate::config::Settings;
 use crate::log_targets;
-use crate::os::files::open_without_waiting;
-use std::fs::File;
-use std::io::{self, Read};
 use std::mem;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use ticketing_auth::{TOKEN_FILE_SIZE_BYTES_MAX, visible_path};
+use ticketing_auth::{PeerTokens, visible_path};
 use tracing::{error, info, warn};
 
 /// Builds a value from a setting's files, which are passed in the same order as their paths.
-type Load<T> = dyn Fn(&[ReadFile]) -> Result<Loaded<T>, CredentialError> + Send;
+type Load<T> = dyn Fn(&[ReadFile]) -> Result<Loaded<T>, TlsError> + Send;
 
-/// Extracts the paths of any token files that the given files refer to.
-type Follow = fn(&[ReadFile]) -> Vec<PathBuf>;
-
-/// Why files are read again.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Occasion {
-    /// The operator requested a reload, so the files can be assumed to be completely written.
-    Request,
-    /// The regular check. It may come while files are being replaced one after another, so a change
-    /// counts only if the next check finds the same content.
-    Routine,
-}
-
-/// All the token, rights and certificate files that the server is using.
-#[derive(Default)]
 pub(crate) struct Files {
+    tokens: TokenWatch,
     watched: Vec<Box<dyn Watch>>,
-    overlap: Option<Overlap>,
 }
 
 impl Files {
-    /// Loads a value from a setting's files. The value is updated whenever the files are reloaded.
+    /// Reads all tokens and rights. See [`Self::token_faults`] for the result.
+    pub(crate) fn new(settings: &Settings) -> Self {
+        Self { tokens: TokenWatch::open(settings), watched: Vec::new() }
+    }
+
+    /// Loads a TLS configuration, which is updated whenever its files are reloaded.
     ///
     /// # Errors
     /// If a file can't be used. The message names the file and says what to do.
-    pub(crate) fn open<T: Send + Sync + 'static>(
+    pub(super) fn open<T: Send + Sync + 'static>(
         &mut self,
         setting: &'static str,
         paths: &[&Path],
-        load: impl Fn(&[ReadFile]) -> Result<Loaded<T>, CredentialError> + Send + 'static,
-    ) -> Result<Arc<Current<T>>, CredentialError> {
-        self.open_following(setting, paths, |_| Vec::new(), load)
-    }
-
-    /// Like [`Self::open`], but also reads the token files whose paths `follow` returns. `load`
-    /// receives them after the files in `paths`.
-    pub(super) fn open_following<T: Send + Sync + 'static>(
-        &mut self,
-        setting: &'static str,
-        paths: &[&Path],
-        follow: Follow,
-        load: impl Fn(&[ReadFile]) -> Result<Loaded<T>, CredentialError> + Send + 'static,
-    ) -> Result<Arc<Current<T>>, CredentialError> {
-        let read_first = |path| read(File::open(path)?, CREDENTIAL_FILE_SIZE_BYTES_MAX);
-        let files = paths.iter().map(|path| ReadFile::new(path, read_first(path)));
-        let files = with_token_files(files.collect(), follow);
-        let Loaded { value, facts, warnings, .. } = load(&files)?;
+        load: impl Fn(&[ReadFile]) -> Result<Loaded<T>, TlsError> + Send + 'static,
+    ) -> Result<Arc<Current<T>>, TlsError> {
+        let files = Vec::from_iter(paths.iter().map(|path| ReadFile::first(path)));
+        let Loaded { value, certificate, .. } = load(&files)?;
 
         let current = Current::new(value);
         let hash = hash(&files);
         self.watched.push(Box::new(Watched {
             paths: paths.iter().map(|path| (*path).to_owned()).collect(),
             is_pipe: paths.iter().any(|path| path.exists() && !path.is_file()),
-            follow,
             load: Box::new(load),
             current: Arc::clone(&current),
             last_used: Some(hash),
             last_seen: hash,
-            condition: Condition::new(setting, facts, warnings),
+            condition: Condition::new(setting, certificate),
         }));
         Ok(current)
     }
 
-    /// Looks for unrestricted tokens that are also in the rights file, now and after each check.
-    pub(super) fn compare(&mut self, tokens: ClientTokens) {
-        self.overlap = Some(Overlap::new(tokens));
+    pub(crate) fn tokens(&self) -> Arc<Current<Tokens>> {
+        Arc::clone(&self.tokens.tokens)
     }
 
-    /// Looks for operators' tokens that are also configured elsewhere, after each check of the
-    /// files.
-    pub(super) fn compare_operators(&mut self, tokens: OperatorTokens) {
-        if let Some(overlap) = &mut self.overlap {
-            overlap.add_operators(tokens);
-        }
+    pub(super) fn peer_tokens(&self) -> Option<Arc<Current<PeerTokens>>> {
+        self.tokens.peer_tokens.clone()
     }
 
-    /// Looks for peer tokens that are also client tokens, now and after each check of the files.
-    pub(super) fn compare_peers(&mut self, peers: Peers) {
-        if let Some(overlap) = &mut self.overlap {
-            overlap.add_peers(peers);
-        }
-    }
-
-    pub(crate) fn client_tokens(&self) -> Option<ClientTokens> {
-        self.overlap.as_ref().map(|overlap| overlap.tokens().clone())
-    }
-
-    pub(crate) fn operator_tokens(&self) -> Option<OperatorTokens> {
-        self.overlap.as_ref()?.operators().cloned()
+    /// What is wrong with the tokens and the rights. Any of these prevents a start.
+    pub(crate) fn token_faults(&self) -> &[String] {
+        &self.tokens.in_force.faults
     }
 
     pub(crate) fn is_empty(&self) -> bool {
-        self.watched.is_empty()
+        self.watched.is_empty() && !self.tokens.has_files()
     }
 
     /// Logs a summary of the credentials loaded at startup, and any warnings about them.
     pub(super) fn announce(&mut self, now_unix_seconds: u64) {
+        self.tokens.announce();
         for watched in &mut self.watched {
             watched.condition().announce(now_unix_seconds);
-        }
-        self.overlap.iter().flat_map(Overlap::warnings).for_each(|warning| {
-            warn!(
-                target: log_targets::CREDENTIAL_FILES,
-                "{warning}"
-            )
-        });
-        for fault in self.overlap.iter().flat_map(Overlap::faults) {
-            error!(target: log_targets::CREDENTIAL_FILES, "{fault}");
         }
     }
 
     /// Re-reads the files, and reloads their values if they have changed or the operator has asked
     /// for it. Logs what was reloaded, and warns about certificates that expire soon.
     pub(super) fn check(&mut self, occasion: Occasion, now_unix_seconds: u64) {
+        if self.tokens.has_files() {
+            self.tokens.check(occasion);
+        }
         for watched in &mut self.watched {
             if watched.check(occasion, now_unix_seconds) {
                 watched.condition().announce(now_unix_seconds);
@@ -141,43 +92,30 @@ impl Files {
                 watched.condition().announce_end(now_unix_seconds);
             }
         }
-        self.overlap.iter_mut().flat_map(Overlap::update).for_each(|warning| {
-            warn!(
-                target: log_targets::CREDENTIAL_FILES,
-                "{warning}"
-            )
-        });
-        for fault in self.overlap.iter_mut().flat_map(Overlap::update_faults) {
-            error!(target: log_targets::CREDENTIAL_FILES, "{fault}");
-        }
     }
 
     /// Returns a status line for each setting.
     pub(crate) fn describe(&mut self, now_unix_seconds: u64) -> Vec<String> {
-        self.watched
-            .iter_mut()
-            .map(|watched| watched.condition().describe(now_unix_seconds))
-            .collect()
+        let certificates =
+            self.watched.iter_mut().map(|it| it.condition().describe(now_unix_seconds));
+        self.tokens.in_force.describe().into_iter().chain(certificates).collect()
     }
 
     /// Returns a line with the rights of each application and operator in the rights file.
     pub(crate) fn describe_rights(&self) -> Vec<String> {
-        self.client_tokens().map(|tokens| tokens.applications().describe()).unwrap_or_default()
+        self.tokens.in_force.tokens.describe_rights()
     }
 
     /// The errors in the files, including expired certificates.
     pub(crate) fn faults(&mut self, now_unix_seconds: u64) -> Vec<String> {
-        self.watched
-            .iter_mut()
-            .flat_map(|watched| watched.condition().faults(now_unix_seconds))
-            .chain(self.overlap.iter().flat_map(Overlap::faults).cloned())
-            .collect()
+        let certificates =
+            self.watched.iter_mut().flat_map(|it| it.condition().faults(now_unix_seconds));
+        self.tokens.in_force.faults.iter().cloned().chain(certificates).collect()
     }
 
     /// Warnings about likely mistakes in the files.
-    pub(crate) fn warnings(&mut self) -> Vec<String> {
-        let own = self.watched.iter_mut().flat_map(|watched| watched.condition().warnings.clone());
-        own.chain(self.overlap.iter().flat_map(Overlap::warnings).cloned()).collect()
+    pub(crate) fn warnings(&self) -> Vec<String> {
+        self.tokens.in_force.warnings.clone()
     }
 
     /// The reasons why other nodes will reject this node's current certificate, if any.
@@ -187,13 +125,8 @@ impl Files {
 
     /// The name of each certificate's setting, with the certificate's expiry time.
     pub(super) fn ends_unix_seconds(&mut self) -> Vec<(&'static str, u64)> {
-        let end = |condition: &mut Condition| match &condition.facts {
-            Facts::Certificate(certificate) => {
-                Some((condition.setting, certificate.end_unix_seconds))
-            }
-            Facts::Rights { .. } | Facts::Tokens(_) => None,
-        };
-        self.watched.iter_mut().filter_map(|watched| end(watched.condition())).collect()
+        let conditions = self.watched.iter_mut().map(|watched| watched.condition());
+        conditions.map(|it| (it.setting, it.certificate.end_unix_seconds)).collect()
     }
 }
 
@@ -206,10 +139,9 @@ trait Watch: Send {
 
 struct Watched<T> {
     paths: Vec<PathBuf>,
-    /// Whether one of the paths is a special file, such as the pipe in `--token-file <(command)`. A
+    /// Whether one of the paths is a special file, such as the pipe in `--tls-key <(command)`. A
     /// pipe gives its content only once, so the setting is then never reloaded.
     is_pipe: bool,
-    follow: Follow,
     load: Box<Load<T>>,
     current: Arc<Current<T>>,
     /// Hash of the content that was last loaded or permanently rejected, which routine checks skip.
@@ -223,10 +155,8 @@ struct Watched<T> {
 /// What operators are told about the files of a setting.
 struct Condition {
     setting: &'static str,
-    facts: Facts,
-    warnings: Vec<String>,
-    /// Why the files cannot be used. The previous value then stays in force, though tokens deleted
-    /// from a rejected rights file may be revoked anyway.
+    certificate: Certificate,
+    /// Why the files cannot be used. The previous value then stays in force.
     fault: Option<String>,
     /// How many of the certificate's expiry notices were already due at the last check.
     notice_count: usize,
@@ -245,9 +175,7 @@ impl<T: Send + Sync> Watch for Watched<T> {
             return false;
         }
 
-        let files =
-            self.paths.iter().map(|path| read_regular(path, CREDENTIAL_FILE_SIZE_BYTES_MAX));
-        let files = with_token_files(files.collect(), self.follow);
+        let files = Vec::from_iter(self.paths.iter().map(|path| ReadFile::again(path)));
         let hash = hash(&files);
         let is_settled = mem::replace(&mut self.last_seen, hash) == hash;
         if occasion == Occasion::Routine && (Some(hash) == self.last_used || !is_settled) {
@@ -256,27 +184,16 @@ impl<T: Send + Sync> Watch for Watched<T> {
         self.last_used = Some(hash);
 
         let setting = self.condition.setting;
-        let is_usable = self.condition.facts.refusal(now_unix_seconds).is_none();
+        let is_usable = self.condition.certificate.refusal(now_unix_seconds).is_none();
         let fault = match (self.load)(&files) {
-            Ok(Loaded { value, facts, refusal: Some(fault), .. }) => {
-                self.current.set(value);
-                self.condition.facts = facts;
-                error!(
-                    target: log_targets::CREDENTIAL_FILES,
-                    "{fault}. What was read before stays in force, except for deleted tokens and \
-                     `operator` lines"
-                );
-                self.condition.fault = Some(fault);
-                return false;
-            }
             Ok(Loaded { is_held_back: true, .. }) if is_usable => {
                 // The current certificate may expire, so decide again at the next check.
                 self.last_used = None;
                 self.condition.fault = None;
                 return false;
             }
-            Ok(Loaded { value, facts, warnings, .. }) => {
-                if let Some(fault) = facts.refusal(now_unix_seconds)
+            Ok(Loaded { value, certificate, .. }) => {
+                if let Some(fault) = certificate.refusal(now_unix_seconds)
                     && is_usable
                 {
                     // The new certificate may become valid later, so retry at the next check.
@@ -284,7 +201,7 @@ impl<T: Send + Sync> Watch for Watched<T> {
                     format!("{setting}: {}: {fault}", visible_path(&self.paths[0]))
                 } else {
                     self.current.set(value);
-                    self.condition = Condition::new(setting, facts, warnings);
+                    self.condition = Condition::new(setting, certificate);
                     return true;
                 }
             }
@@ -307,45 +224,26 @@ impl<T: Send + Sync> Watch for Watched<T> {
 }
 
 impl Condition {
-    const fn new(setting: &'static str, facts: Facts, warnings: Vec<String>) -> Self {
-        Self { setting, facts, warnings, fault: None, notice_count: 0 }
+    const fn new(setting: &'static str, certificate: Certificate) -> Self {
+        Self { setting, certificate, fault: None, notice_count: 0 }
     }
 
     fn flaw(&self) -> Option<String> {
-        let Facts::Certificate(certificate) = &self.facts else { return None };
-        certificate.flaw.as_ref().map(|flaw| format!("{}: {flaw}", self.setting))
+        self.certificate.flaw.as_ref().map(|flaw| format!("{}: {flaw}", self.setting))
     }
 
     fn faults(&self, now_unix_seconds: u64) -> Vec<String> {
-        let mut faults: Vec<_> = self.fault.iter().cloned().collect();
-        if let Facts::Certificate(certificate) = &self.facts
-            && let Some(fault) = certificate.fault(now_unix_seconds)
-        {
-            faults.push(format!("{}: {fault}", self.setting));
-        }
-        faults
+        let own = self.certificate.fault(now_unix_seconds);
+        let own = own.map(|fault| format!("{}: {fault}", self.setting));
+        self.fault.iter().cloned().chain(own).collect()
     }
 
     fn describe(&self, now_unix_seconds: u64) -> String {
-        match &self.facts {
-            Facts::Certificate(certificate) => {
-                format!("{} {}", self.setting, certificate.describe(now_unix_seconds))
-            }
-            Facts::Rights { applications, tokens } => {
-                format!("{} applications={applications} tokens={tokens}", self.setting)
-            }
-            Facts::Tokens(count) => format!("{} tokens={count}", self.setting),
-        }
+        format!("{} {}", self.setting, self.certificate.describe(now_unix_seconds))
     }
 
     fn announce(&mut self, now_unix_seconds: u64) {
         info!(target: log_targets::CREDENTIAL_FILES, "in use: {}", self.describe(now_unix_seconds));
-        self.warnings.iter().for_each(|warning| {
-            warn!(
-                target: log_targets::CREDENTIAL_FILES,
-                "{warning}"
-            )
-        });
         if let Some(flaw) = self.flaw() {
             error!(target: log_targets::CREDENTIAL_FILES, "{flaw}");
         }
@@ -373,12 +271,11 @@ impl Condition {
 
     /// Returns a notice about the certificate's expiry if one has become due since the last call.
     fn end_notice(&mut self, now_unix_seconds: u64) -> Option<Notice> {
-        let Facts::Certificate(certificate) = &self.facts else { return None };
-        let notice_count = certificate.notice_count(now_unix_seconds);
+        let notice_count = self.certificate.notice_count(now_unix_seconds);
         if notice_count <= mem::replace(&mut self.notice_count, notice_count) {
             return None;
         }
-        let has_ended = certificate.has_ended(now_unix_seconds);
+        let has_ended = self.certificate.has_ended(now_unix_seconds);
         let facts = self.describe(now_unix_seconds);
         Some(if has_ended { Notice::Ended(facts) } else { Notice::EndsSoon(facts) })
     }
@@ -389,32 +286,6 @@ impl Condition {
 enum Notice {
     Ended(String),
     EndsSoon(String),
-}
-
-fn with_token_files(mut files: Vec<ReadFile>, follow: Follow) -> Vec<ReadFile> {
-    let paths = follow(&files);
-    files.extend(paths.iter().map(|path| read_regular(path, TOKEN_FILE_SIZE_BYTES_MAX as u64)));
-    files
-}
-
-/// Reads a regular file. Pipes are rejected, because waiting for a writer would block the reload of
-/// all other files.
-fn read_regular(path: &Path, size_bytes_max: u64) -> ReadFile {
-    let content = open_without_waiting(path).and_then(|file| match file.metadata()?.is_file() {
-        true => read(file, size_bytes_max),
-        false => Err(io::Error::other("not a regular file")),
-    });
-    ReadFile::new(path, content)
-}
-
-fn read(file: File, size_bytes_max: u64) -> io::Result<Vec<u8>> {
-    let mut content = Vec::new();
-    // Read one extra byte to detect a file that is too large.
-    file.take(size_bytes_max + 1).read_to_end(&mut content)?;
-    if content.len() as u64 > size_bytes_max {
-        return Err(io::Error::other(format!("larger than {size_bytes_max} bytes")));
-    }
-    Ok(content)
 }
 
 /// Hashes the files' contents, so that changes can be detected without another copy of the secrets.
@@ -432,13 +303,11 @@ fn hash(files: &[ReadFile]) -> blake3::Hash {
 
 #[cfg(test)]
 mod tests {
-    use super::super::certificate::Certificate;
-    use super::super::tests::make_pipe;
+    use super::super::tests::{make_pipe, without_tokens};
     use super::*;
     use Occasion::{Request, Routine};
     use std::fs;
     use std::os::unix::fs::symlink;
-    use ticketing_auth::TokenError;
 
     /// A file of lines, and a value that is its first line. An empty file is an error.
     struct Watching {
@@ -451,21 +320,12 @@ mod tests {
         fn start(content: &str) -> Self {
             let home = tempfile::tempdir().expect("a directory");
             fs::write(home.path().join("file"), content).expect("written");
-            let mut files = Files::default();
+            let mut files = without_tokens();
             let load = |files: &[ReadFile]| {
-                let path = files[0].path.clone();
-                let bytes = match &files[0].content {
-                    Ok(bytes) if bytes.is_empty() => {
-                        return Err(TokenError::FileEmpty { path }.into());
-                    }
-                    Ok(bytes) => bytes.clone(),
-                    Err(reason) => {
-                        let reason = reason.clone();
-                        return Err(TokenError::FileUnreadable { path, reason }.into());
-                    }
-                };
-                let text = String::from_utf8(bytes).expect("text");
-                Ok(Loaded::new(text, Facts::Tokens(1)))
+                let bytes = files[0].content.clone().ok().filter(|bytes| !bytes.is_empty());
+                let bytes =
+                    bytes.ok_or_else(|| TlsError::new("SETTING", &files[0].path, &"", ""))?;
+                Ok(Loaded::new(String::from_utf8(bytes).expect("text"), Certificate::lasting(0, 9)))
             };
             let current = files.open("SETTING", &[&home.path().join("file")], load).expect("read");
             Self { home, files, current }
@@ -528,11 +388,11 @@ mod tests {
         let write = |start: u8, end: u8| fs::write(&file, [start, end]).expect("written");
         let load = |files: &[ReadFile]| {
             let Ok(&[start, end]) = files[0].content.as_deref() else { panic!("as written") };
-            let facts = Facts::Certificate(Certificate::lasting(start.into(), end.into()));
+            let facts = Certificate::lasting(start.into(), end.into());
             Ok(Loaded::new(end, facts))
         };
         write(0, 100);
-        let mut files = Files::default();
+        let mut files = without_tokens();
         let current = files.open("SETTING", &[file.path()], load).expect("read");
         let mut check = |occasion, now| {
             files.check(occasion, now);
@@ -551,11 +411,11 @@ mod tests {
         let file = tempfile::NamedTempFile::new().expect("a file");
         let load = |files: &[ReadFile]| {
             let Ok(&[end]) = files[0].content.as_deref() else { panic!("as written") };
-            let facts = Facts::Certificate(Certificate::lasting(0, end.into()));
+            let facts = Certificate::lasting(0, end.into());
             Ok(Loaded { is_held_back: true, ..Loaded::new(end, facts) })
         };
         fs::write(&file, [100]).expect("written");
-        let mut files = Files::default();
+        let mut files = without_tokens();
         let current = files.open("SETTING", &[file.path()], load).expect("read");
 
         fs::write(&file, [200]).expect("written");
@@ -569,8 +429,8 @@ mod tests {
     fn each_notice_of_a_certificates_end_is_given_once() {
         const DAY_SECONDS: u64 = 24 * 60 * 60;
         let end = 40 * DAY_SECONDS;
-        let facts = Facts::Certificate(Certificate::lasting(0, end));
-        let mut condition = Condition::new("SETTING", facts, Vec::new());
+        let facts = Certificate::lasting(0, end);
+        let mut condition = Condition::new("SETTING", facts);
         assert!(condition.faults(end - 1).is_empty());
         assert!(condition.faults(end)[0].starts_with("SETTING: the certificate has expired"));
         let times = (0..50 * DAY_SECONDS).step_by(3_600);

@@ -1,8 +1,21 @@
-//! The raw contents of credential files, and the values loaded from them.
+//! Reads credential files, and describes what is loaded from them.
 
 use super::certificate::Certificate;
-use std::io;
+use crate::limits::CREDENTIAL_FILE_SIZE_BYTES_MAX;
+use crate::os::files::open_without_waiting;
+use std::fs::File;
+use std::io::{self, Read};
 use std::path::{Path, PathBuf};
+
+/// Why files are read again.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Occasion {
+    /// The operator requested a reload, so the files can be assumed to be completely written.
+    Request,
+    /// The regular check. It may come while files are being replaced one after another, so a change
+    /// counts only if the next check finds the same tokens or certificates.
+    Routine,
+}
 
 /// A file's path and the result of reading it.
 pub(crate) struct ReadFile {
@@ -12,44 +25,46 @@ pub(crate) struct ReadFile {
 }
 
 impl ReadFile {
-    pub(super) fn new(path: &Path, content: io::Result<Vec<u8>>) -> Self {
-        Self { path: path.to_owned(), content: content.map_err(|error| error.to_string()) }
+    /// Reads a file at the start, when it may also be a pipe.
+    pub(super) fn first(path: &Path) -> Self {
+        Self::new(path, File::open(path))
+    }
+
+    /// Reads a regular file. Pipes are rejected, because waiting for a writer would block the reload
+    /// of all other files.
+    pub(super) fn again(path: &Path) -> Self {
+        let file = open_without_waiting(path).and_then(|file| match file.metadata()?.is_file() {
+            true => Ok(file),
+            false => Err(io::Error::other("not a regular file")),
+        });
+        Self::new(path, file)
+    }
+
+    fn new(path: &Path, file: io::Result<File>) -> Self {
+        let mut content = Vec::new();
+        // Read one extra byte to detect a file that is too large.
+        let read = file
+            .and_then(|it| it.take(CREDENTIAL_FILE_SIZE_BYTES_MAX + 1).read_to_end(&mut content));
+        let content = match read {
+            Ok(size) if size as u64 <= CREDENTIAL_FILE_SIZE_BYTES_MAX => Ok(content),
+            Ok(_) => Err(format!("larger than {CREDENTIAL_FILE_SIZE_BYTES_MAX} bytes")),
+            Err(error) => Err(error.to_string()),
+        };
+        Self { path: path.to_owned(), content }
     }
 }
 
-/// A value loaded from credential files, with its diagnostics.
+/// A TLS configuration, and the certificate in it.
 pub(crate) struct Loaded<T> {
     pub(crate) value: T,
-    pub(crate) facts: Facts,
-    /// Warnings about likely mistakes in the files.
-    pub(crate) warnings: Vec<String>,
-    /// Why an edit of the files was rejected. If set, `value` is the previous value, minus any
-    /// tokens that the edit deleted, and with the edit's operators.
-    pub(crate) refusal: Option<String>,
+    pub(crate) certificate: Certificate,
     /// Whether a reload must keep the previous value for as long as that is usable, because of an
     /// error that another setting reports.
     pub(crate) is_held_back: bool,
 }
 
 impl<T> Loaded<T> {
-    /// A value without warnings.
-    pub(crate) const fn new(value: T, facts: Facts) -> Self {
-        Self { value, facts, warnings: Vec::new(), refusal: None, is_held_back: false }
-    }
-}
-
-/// A summary of loaded credentials that is safe to log.
-pub(crate) enum Facts {
-    Certificate(Certificate),
-    Rights { applications: usize, tokens: usize },
-    Tokens(usize),
-}
-
-impl Facts {
-    pub(super) fn refusal(&self, now_unix_seconds: u64) -> Option<&str> {
-        match self {
-            Self::Certificate(certificate) => certificate.refusal(now_unix_seconds),
-            Self::Rights { .. } | Self::Tokens(_) => None,
-        }
+    pub(crate) const fn new(value: T, certificate: Certificate) -> Self {
+        Self { value, certificate, is_held_back: false }
     }
 }

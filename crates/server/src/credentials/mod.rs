@@ -1,49 +1,47 @@
 //! What new connections authenticate with: tokens and certificates. Their files are read again
 //! while the server runs, so every handshake asks for the current values.
 
-mod applications;
 mod certificate;
 mod client_tls;
-mod client_tokens;
 pub(crate) mod comparison;
+mod deletions;
 mod error;
 mod files;
 mod identity;
 mod loaded;
-mod named_operators;
-mod operator_tokens;
-mod overlap;
+mod operator_rights;
 pub(crate) mod peer_tls;
 mod peer_verifier;
 pub(crate) mod provider;
 mod reload;
 mod rights_file;
+mod roster;
 mod sources;
 #[cfg(test)]
 mod tests;
 mod token_file;
+mod token_watch;
+mod tokens;
 mod usage;
 
-use client_tokens::ClientTokens;
 use peer_tls::PeerTls;
 use rustls::ServerConfig;
 use std::sync::{Arc, Mutex, PoisonError};
 use ticketing_auth::PeerTokens;
+use tokens::Tokens;
 
 pub(crate) use certificate::Certificate;
-pub(crate) use error::{CredentialError, RightsError, TlsError};
+pub(crate) use error::{CredentialError, TlsError};
 pub(crate) use files::Files;
-pub(crate) use loaded::{Facts, Loaded, ReadFile};
-pub(crate) use named_operators::OperatorRights;
-pub(crate) use operator_tokens::{OperatorLogin, OperatorTokens};
+pub(crate) use loaded::{Loaded, ReadFile};
+pub(crate) use operator_rights::OperatorRights;
 pub(crate) use reload::{CredentialFacts, CredentialStatus, PACE, Reload};
-pub(crate) use sources::{
-    applications, client_tls, client_tokens, combine, operator_tokens, peer_tls, peer_tokens,
-};
+pub(crate) use sources::{client_tls, peer_tls};
+pub(crate) use tokens::OperatorLogin;
 pub(crate) use usage::Usage;
 
 /// The tokens and TLS configuration for client connections.
-pub(crate) type ClientCredentials = Credentials<ClientTokens, ServerConfig>;
+pub(crate) type ClientCredentials = Credentials<Tokens, ServerConfig>;
 /// The tokens and TLS configuration for connections between nodes.
 pub(crate) type PeerCredentials = Credentials<PeerTokens, PeerTls>;
 

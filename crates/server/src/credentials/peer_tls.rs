@@ -4,7 +4,7 @@
 use super::identity::{Identity, certificates};
 use super::peer_verifier::PeerVerifier;
 use super::provider::provider;
-use super::{Certificate, Facts, Loaded, ReadFile, TlsError};
+use super::{Certificate, Loaded, ReadFile, TlsError};
 use crate::clock::unix_milliseconds;
 use crate::config::SlotAddress;
 use rustls::client::verify_server_name;
@@ -60,7 +60,7 @@ impl PeerTls {
             .with_client_cert_resolver(keys);
 
         let value = Self { server: Arc::new(server), client: Arc::new(client) };
-        Ok(Loaded::new(value, Facts::Certificate(certificate)))
+        Ok(Loaded::new(value, certificate))
     }
 
     /// The configuration for incoming connections.

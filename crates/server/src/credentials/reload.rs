@@ -1,7 +1,9 @@
 //! Reloads token and certificate files on a separate thread, both periodically and on request.
 
-use super::client_tokens::ClientTokens;
-use super::files::{Files, Occasion};
+use super::Current;
+use super::files::Files;
+use super::loaded::Occasion;
+use super::tokens::Tokens;
 use super::usage::Usage;
 use crate::clock::unix_milliseconds;
 use crate::limits::{CREDENTIAL_CHECK_PAUSE, CREDENTIAL_READ_TIME_MAX};
@@ -43,10 +45,9 @@ struct Reader {
 }
 
 /// What `ticketing-server status` shows about tokens and certificates.
-#[derive(Default)]
 pub(crate) struct CredentialStatus {
     condition: Mutex<Condition>,
-    tokens: Option<ClientTokens>,
+    tokens: Arc<Current<Tokens>>,
     /// Warnings about the settings. They are fixed at startup.
     warnings: Vec<String>,
 }
@@ -75,8 +76,8 @@ impl Reload {
     /// # Errors
     /// If the system refuses another thread.
     pub(crate) fn start(mut files: Files, warnings: Vec<String>) -> io::Result<Self> {
-        let tokens = files.client_tokens();
-        let status = Arc::new(CredentialStatus { tokens, warnings, ..Default::default() });
+        let tokens = files.tokens();
+        let status = Arc::new(CredentialStatus { tokens, warnings, condition: Mutex::default() });
         files.announce(unix_seconds());
         status.update(&mut files, unix_seconds());
 
@@ -170,12 +171,12 @@ impl CredentialStatus {
 
     /// Groups the connection counts in `logins` by application and token.
     pub(crate) fn usage(&self, logins: &[(Login, u32)]) -> Usage {
-        self.tokens.as_ref().map(|tokens| Usage::new(tokens, logins)).unwrap_or_default()
+        Usage::new(&self.tokens.get(), logins)
     }
 
     fn update(&self, files: &mut Files, now_unix_seconds: u64) {
         let mut lines = files.describe(now_unix_seconds);
-        lines.extend(self.tokens.as_ref().and_then(|all| all.applications().operators().status()));
+        lines.extend(self.tokens.get().describe_operators());
 
         let facts = CredentialFacts {
             lines,
@@ -193,8 +194,8 @@ impl CredentialStatus {
 
 #[cfg(test)]
 mod tests {
-    use super::super::tests::make_pipe;
-    use super::super::{CredentialError, Facts, Loaded, ReadFile};
+    use super::super::tests::{make_pipe, without_tokens};
+    use super::super::{Certificate, Loaded, ReadFile, TlsError};
     use super::*;
     use std::fs;
 
@@ -213,10 +214,10 @@ mod tests {
     }
 
     /// Reads the file that the first one names, which may take as long as on a disk that hangs.
-    fn follow(files: &[ReadFile]) -> Result<Loaded<String>, CredentialError> {
+    fn follow(files: &[ReadFile]) -> Result<Loaded<String>, TlsError> {
         let path = files[0].content.clone().expect("a file");
         let value = fs::read_to_string(String::from_utf8(path).expect("text")).expect("a file");
-        Ok(Loaded::new(value, Facts::Tokens(1)))
+        Ok(Loaded::new(value, Certificate::lasting(0, u32::MAX.into())))
     }
 
     #[tokio::test]
@@ -225,11 +226,11 @@ mod tests {
         let path = |name: &str| home.path().join(name).to_str().expect("text").to_owned();
         fs::write(path("one"), "one").expect("written");
         fs::write(path("file"), path("one")).expect("written");
-        let mut files = Files::default();
+        let mut files = without_tokens();
         let current = files.open("SETTING", &[path("file").as_ref()], follow).expect("a value");
         let reload = Reload::start(files, Vec::new()).expect("a thread");
         let status = reload.status();
-        assert_eq!(status.facts().lines, ["SETTING tokens=1"]);
+        assert_eq!(status.facts().lines.len(), 1);
 
         // Opening a pipe without a writer takes as long as a disk that hangs.
         make_pipe(path("pipe").as_ref());

@@ -4,50 +4,56 @@
 
 mod operator_line;
 
-use super::{ReadFile, RightsError};
+use super::operator_rights::OperatorRights;
+use super::token_file::Source;
+use super::tokens::Role;
 use crate::config::check_prefix;
 use crate::limits::{
     APPLICATION_NAME_SIZE_BYTES_MAX, APPLICATION_TOKEN_COUNT_MAX, RIGHTS_FILE_SIZE_BYTES_MAX,
 };
-use std::collections::BTreeMap;
+use operator_line::OperatorLine;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use ticketing_auth::{
-    ClientToken, Lookalike, TOKEN_SIZE_BYTES_MAX, TOKEN_SIZE_BYTES_MIN, bare, check_decoded,
-    decode, has_placeholder, is_unfilled_token, trimmed_lines, visible, visible_path,
+    Lookalike, TOKEN_SIZE_BYTES_MAX, TOKEN_SIZE_BYTES_MIN, TokenForms, TokenList, bare,
+    check_decoded, decode, has_placeholder, is_unfilled_token, trimmed_lines, visible,
+    visible_path,
 };
+use ticketing_engine::requests::access::rights::Rights;
 
-pub(super) use operator_line::OperatorLine;
-
+pub(super) const SETTING: &str = "TICKETING_RIGHTS_FILE";
 const NAME_A_FILE: &str = "to read it from a file, use `token-file PATH`";
 
 /// A parsed rights file. Its token files haven't been read yet, nor its tokens checked for
 /// conflicts.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(super) struct RightsFile {
     path: PathBuf,
     pub(super) sections: Vec<Section>,
-    pub(super) operators: Vec<OperatorLine>,
+    operators: Vec<OperatorLine>,
+    /// The words of each `token`, `token-file` and `operator` line, by line number.
+    granting_lines: BTreeMap<usize, String>,
     /// Warnings about likely mistakes, each with its line number.
-    pub(super) warnings: Vec<(usize, String)>,
-    /// The first of the `warnings` about a `token` line that others could guess.
-    pub(super) guessable: Option<(usize, String)>,
+    warnings: Vec<(usize, String)>,
+    /// Whether other hosts can reach the server, so that a guessable token is an error.
+    is_reachable: bool,
     /// The line number at which each application begins, keyed by name.
     names: BTreeMap<String, usize>,
-    token_line_count: usize,
 }
 
 /// The lines of one application.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(super) struct Section {
     pub(super) line: usize,
     pub(super) name: String,
     /// The `token` and `token-file` entries, each with its line number.
-    pub(super) tokens: Vec<(usize, TokenLine)>,
+    tokens: Vec<(usize, TokenLine)>,
     pub(super) prefixes: Vec<String>,
     /// The line number of each entry of `prefixes`.
     pub(super) prefix_lines: Vec<usize>,
-    pub(super) connection_count_max: Option<u32>,
+    connection_count_max: Option<u32>,
     /// The runs of consecutive token lines or key lines, each with the number of its first line.
     groups: Vec<(usize, Group)>,
 }
@@ -71,32 +77,41 @@ impl Section {
         self.prefix_lines.push(line);
     }
 
-    /// Warns if the section has at least two runs each of token lines and key lines, which usually
-    /// means that an `application` line is missing. This works even at startup, with no earlier
-    /// file to compare.
-    fn warning(&self) -> Option<(usize, String)> {
-        let [_, _, (line, _), _, ..] = self.groups[..] else { return None };
-        let text = format!(
-            "{} has a second group of tokens and keys here, and all its tokens can use all its \
-             keys; add an `application` line to separate the groups, or list the tokens together",
-            self.name
-        );
-        Some((line, text))
+    /// Two runs each of token lines and key lines usually mean that an `application` line is missing.
+    /// An application without tokens is allowed, because that is how its last one is revoked.
+    fn fault(&self) -> Option<(usize, String)> {
+        let name = &self.name;
+        if let [_, _, (line, _), _, ..] = self.groups[..] {
+            let fault = format!(
+                "{name} has a second group of tokens and keys here; add an `application` line to \
+                 separate the groups, or list the tokens together"
+            );
+            return Some((line, fault));
+        }
+        let fault = format!("{name} has no keys; add the line `prefix PREFIX` or `all-keys`");
+        self.prefixes.is_empty().then_some((self.line, fault))
     }
 }
 
-pub(super) enum TokenLine {
+#[derive(Clone)]
+enum TokenLine {
     File(PathBuf),
-    Token(Box<ClientToken>),
+    Token(TokenForms),
 }
 
 impl RightsFile {
+    /// Parses the file at `path`. An `exposed` address is one that other hosts can reach without
+    /// TLS, and the server `is_reachable` if they can reach any.
+    ///
     /// # Errors
     /// If the file cannot be read, has an invalid line, or has no application.
-    pub(super) fn read(ReadFile { path, content }: &ReadFile) -> Result<Self, RightsError> {
-        let fault = |fault: &str| {
-            RightsError(format!("TICKETING_RIGHTS_FILE: {}: {fault}", visible_path(path)))
-        };
+    pub(super) fn read(
+        path: &Path,
+        content: &Result<Vec<u8>, String>,
+        exposed: Option<SocketAddr>,
+        is_reachable: bool,
+    ) -> Result<Self, String> {
+        let fault = |fault: &str| format!("{SETTING}: {}: {fault}", visible_path(path));
         let content = content.as_ref().map_err(|reason| {
             fault(&format!("{reason}; check the path and the file's permissions"))
         })?;
@@ -105,10 +120,11 @@ impl RightsFile {
             return Err(fault(&format!("larger than {size} bytes; check the path")));
         }
 
-        let mut file = Self { path: path.clone(), ..Self::default() };
-        let text = decode(content).map_err(|(line, fault)| file.fault(line, &fault.to_string()))?;
+        let mut file = Self { path: path.to_owned(), is_reachable, ..Self::default() };
+        let text =
+            decode(content).map_err(|(line, fault)| file.message(line, &fault.to_string()))?;
         for (line, text) in (1..).zip(trimmed_lines(&text)) {
-            file.read_line(line, text).map_err(|fault| file.fault(line, &fault))?;
+            file.read_line(line, text).map_err(|fault| file.message(line, &fault))?;
         }
 
         if file.sections.is_empty() {
@@ -116,53 +132,97 @@ impl RightsFile {
                 "it defines no applications; add one with the line `application NAME`",
             ));
         }
-        file.warnings.extend(file.sections.iter().filter_map(Section::warning));
-        Ok(file)
+        if let Some((line, fault)) = file.sections.iter().find_map(Section::fault) {
+            return Err(file.message(line, &fault));
+        }
+        file.check_exposure(exposed).map(|()| file)
     }
 
-    /// The paths of the `token-file` lines, followed by those of the `operator` lines, in order.
-    pub(super) fn token_paths(&self) -> Vec<PathBuf> {
-        let lines = self.sections.iter().flat_map(|section| &section.tokens);
-        let paths = lines.filter_map(|(_, line)| match line {
-            TokenLine::File(path) => Some(path.clone()),
-            TokenLine::Token(_) => None,
+    /// Returns what stays in force if this file is replaced with the invalid `content`. Like a bad
+    /// token file, that adds nothing, but an edit of it still revokes what it no longer lists.
+    pub(super) fn without_deleted_lines(&self, content: &Result<Vec<u8>, String>) -> Self {
+        let text = decode(content.as_deref().unwrap_or_default()).unwrap_or_default();
+        let lines: BTreeSet<_> = trimmed_lines(&text).map(|line| words(line).join(" ")).collect();
+        let is_edited = self.sections.iter().any(|section| {
+            let occurs =
+                |(_, line): &_| matches!(line, TokenLine::Token(it) if it.occurs_in(&text));
+            lines.contains(&format!("application {}", section.name))
+                || section.tokens.iter().any(occurs)
         });
-        paths.chain(self.operators.iter().map(|operator| operator.token_path.clone())).collect()
+
+        let stays = |line| !is_edited || lines.contains(&self.granting_lines[&line]);
+        let mut rest = self.clone();
+        rest.sections
+            .iter_mut()
+            .for_each(|section| section.tokens.retain(|(line, _)| stays(*line)));
+        rest.operators.retain(|operator| stays(operator.line));
+        rest
     }
 
-    /// Checks that the file names no operator if the server has an `exposed` address, which is one
-    /// that other hosts can reach without TLS.
-    pub(super) fn check_exposure(&self, exposed: Option<SocketAddr>) -> Result<(), RightsError> {
+    /// Returns the applications and operators, and the lines that give them tokens. Token files have
+    /// yet to be read.
+    pub(super) fn roles(&self) -> (Vec<Role>, Vec<Source>) {
+        let mut roles = Vec::new();
+        let mut sources = Vec::new();
+        let mut add = |role: &Role, line, origin: &TokenLine| {
+            let (path, tokens) = match origin {
+                TokenLine::File(path) => (Some(path.clone()), Vec::new()),
+                TokenLine::Token(token) => (None, vec![token.clone()]),
+            };
+            sources.push(Source {
+                role: role.clone(),
+                setting: SETTING,
+                line: Some(line),
+                path,
+                tokens,
+            });
+        };
+
+        for Section { name, tokens, prefixes, connection_count_max, .. } in &self.sections {
+            let prefixes = prefixes.iter().map(String::as_str);
+            let role =
+                Role::Application(Arc::new(Rights::new(name, prefixes, *connection_count_max)));
+            tokens.iter().for_each(|(line, origin)| add(&role, *line, origin));
+            roles.push(role);
+        }
+        for OperatorLine { line, name, may_release, prefixes, token_path, .. } in &self.operators {
+            let role =
+                Role::NamedOperator(Arc::new(OperatorRights::new(name, *may_release, prefixes)));
+            add(&role, *line, &TokenLine::File(token_path.clone()));
+            roles.push(role);
+        }
+        (roles, sources)
+    }
+
+    pub(super) fn warnings(&self) -> Vec<String> {
+        self.warnings.iter().map(|(line, text)| self.message(*line, text)).collect()
+    }
+
+    /// Checks that the file names no operator if the server has an `exposed` address.
+    fn check_exposure(&self, exposed: Option<SocketAddr>) -> Result<(), String> {
         let Some((address, operator)) = exposed.zip(self.operators.first()) else { return Ok(()) };
         let fault = format!(
             "{address} is not a loopback address, and without TLS others could read and change an \
              operator's requests; set TICKETING_TLS_CERT and TICKETING_TLS_KEY, or delete the \
              `operator` lines"
         );
-        Err(self.fault(operator.line, &fault))
-    }
-
-    pub(super) fn fault(&self, line: usize, fault: &str) -> RightsError {
-        RightsError(self.message(line, fault))
+        Err(self.message(operator.line, &fault))
     }
 
     pub(super) fn message(&self, line: usize, text: &str) -> String {
-        format!("TICKETING_RIGHTS_FILE: {}, line {line}: {text}", visible_path(&self.path))
+        format!("{SETTING}: {}, line {line}: {text}", visible_path(&self.path))
     }
 
     fn read_line(&mut self, line: usize, text: &str) -> Result<(), String> {
-        if text.is_empty() || text.starts_with('#') {
-            return Ok(());
+        let words = words(text);
+        words.iter().copied().try_for_each(check_decoded).map_err(|fault| fault.to_string())?;
+        if let ["token" | "token-file" | "operator", ..] = words[..] {
+            self.granting_lines.insert(line, words.join(" "));
+            check_token_count(self.granting_lines.len())?;
         }
 
-        let words: Vec<_> = text.split_whitespace().collect();
-        // A value may begin with `#`, so only look for a comment after the value.
-        let value_count = usize::from(words[0] != "all-keys");
-        let comment = words.iter().skip(1 + value_count).position(|word| word.starts_with('#'));
-        let words = &words[..comment.map_or(words.len(), |at| 1 + value_count + at)];
-        words.iter().copied().try_for_each(check_decoded).map_err(|fault| fault.to_string())?;
-
-        match *words {
+        match words[..] {
+            [] => {}
             ["application", name] => self.begin(line, name)?,
             ["operator", ref words @ ..] => self.add_operator(line, words)?,
             ["all-keys"] => self.section()?.add_prefix(line, String::new()),
@@ -172,11 +232,12 @@ impl RightsFile {
                 self.warnings.extend(warning.map(|warning| (line, warning)));
             }
             ["token", value] => {
-                self.add_tokens(line, TokenLine::Token(Box::new(token(value)?)))?;
-                let guessable = guessable_token(value).map(|warning| (line, warning));
-                self.warnings.extend(guessable.clone());
+                self.add_tokens(line, TokenLine::Token(token(value)?))?;
+                match guessable_token(value) {
+                    Some(fault) if self.is_reachable => return Err(fault),
+                    warning => self.warnings.extend(warning.map(|warning| (line, warning))),
+                }
                 self.warnings.extend(hash_warning(value).map(|warning| (line, warning)));
-                self.guessable = self.guessable.take().or(guessable);
             }
             [word @ "token-file", ..] => {
                 let path = token_path(&text[word.len()..])?;
@@ -243,8 +304,7 @@ impl RightsFile {
         let section = self.section()?;
         section.record_line(line, Group::Tokens);
         section.tokens.push((line, tokens));
-        self.token_line_count += 1;
-        check_token_count(self.token_line_count)
+        Ok(())
     }
 
     fn add_operator(&mut self, line: usize, words: &[&str]) -> Result<(), String> {
@@ -259,9 +319,19 @@ impl RightsFile {
 
         self.warnings.extend(operator.warnings().map(|warning| (line, warning)));
         self.operators.push(operator);
-        self.token_line_count += 1;
-        check_token_count(self.token_line_count)
+        Ok(())
     }
+}
+
+/// Splits a line into its words, up to any comment.
+fn words(line: &str) -> Vec<&str> {
+    let mut words: Vec<_> = line.split_whitespace().collect();
+    // A value may begin with `#`, so only look for a comment after the value.
+    let value_at =
+        words.first().filter(|first| **first != "all-keys" && !first.starts_with('#')).map(|_| 1);
+    let is_comment = |(at, word): (usize, &&str)| word.starts_with('#') && Some(at) != value_at;
+    words.truncate(words.iter().enumerate().position(is_comment).unwrap_or(words.len()));
+    words
 }
 
 /// Checks the name of an application or an operator.
@@ -308,7 +378,7 @@ fn prefix_warning(subject: &str, value: &str) -> Option<String> {
     Some(format!("{subject} looks like {kind}; it will be matched literally"))
 }
 
-fn token(value: &str) -> Result<ClientToken, String> {
+fn token(value: &str) -> Result<TokenForms, String> {
     if !is_plain(value) {
         return Err("the token contains quotes or invisible characters; remove them".into());
     }
@@ -319,12 +389,12 @@ fn token(value: &str) -> Result<ClientToken, String> {
         ));
     }
 
-    match (Lookalike::of(value.as_bytes()), ClientToken::new(value.as_bytes())) {
+    match (Lookalike::of(value.as_bytes()), TokenList::from_value("", value)) {
         (Some(kind @ (Lookalike::Comment | Lookalike::Placeholder)), _) => Err(format!(
             "this is {}, not a token; use a random token, or delete the line",
             kind.name()
         )),
-        (_, Ok(token)) => Ok(token),
+        (_, Ok(list)) => Ok(list.tokens()[0].clone()),
         (Some(Lookalike::Path), Err(_)) => Err(format!("this is a path; {NAME_A_FILE}")),
         (None, Err(_)) => Err(format!(
             "the token is {} bytes long; use {TOKEN_SIZE_BYTES_MIN} to {TOKEN_SIZE_BYTES_MAX} \

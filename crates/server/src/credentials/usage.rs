@@ -1,7 +1,7 @@
 //! Counts connections by application and token. A token is identified by where it is configured,
 //! because anything derived from its value, even a hash, would let a reader test guesses.
 
-use super::client_tokens::ClientTokens;
+use super::tokens::{Role, Tokens};
 use std::collections::BTreeMap;
 use std::fmt;
 use ticketing_engine::requests::access::logins::Login;
@@ -20,30 +20,28 @@ pub(crate) struct Usage {
 }
 
 impl Usage {
-    pub(super) fn new(tokens: &ClientTokens, logins: &[(Login, u32)]) -> Self {
+    pub(super) fn new(tokens: &Tokens, logins: &[(Login, u32)]) -> Self {
         let mut usage = Self { has_tokens: tokens.is_required(), ..Self::default() };
-        let unlimited = tokens.of_settings();
-        let applications = tokens.applications();
-
-        for token in applications.tokens() {
-            let name = token.rights.name();
-            usage.count(name, &token.place, 0);
-            let limit = token.rights.connection_count_max();
-            usage.connection_counts_max.extend(limit.map(|limit| (name.to_owned(), limit)));
-        }
-
-        let listed = |forms: &[_]| forms.iter().find_map(|id| applications.listed(id));
-        for token in unlimited.iter().filter(|token| listed(&token.forms).is_none()) {
-            usage.count("", &token.place, 0);
+        for form in &tokens.forms {
+            match &form.role {
+                Role::Client => usage.count("", &form.place, 0),
+                Role::Application(rights) => {
+                    let (name, limit) = (rights.name(), rights.connection_count_max());
+                    usage.count(name, &form.place, 0);
+                    usage.connection_counts_max.extend(limit.map(|limit| (name.to_owned(), limit)));
+                }
+                Role::Operator | Role::NamedOperator(_) | Role::Peer => {}
+            }
         }
 
         for (login, count) in logins {
-            let of_settings = unlimited.iter().find(|token| token.forms.contains(&login.token));
-            let listed = applications.listed(&login.token).or_else(|| listed(&of_settings?.forms));
-            match (listed, of_settings, login.application()) {
-                (Some(token), ..) => usage.count(token.rights.name(), &token.place, *count),
-                (None, Some(token), None) => usage.count("", &token.place, *count),
-                (None, _, name) => usage.count(name.unwrap_or_default(), REMOVED, *count),
+            let form = tokens.get(&login.token).map(|form| (&form.role, &form.place));
+            match (form, login.application()) {
+                (Some((Role::Application(rights), place)), _) => {
+                    usage.count(rights.name(), place, *count)
+                }
+                (Some((Role::Client, place)), None) => usage.count("", place, *count),
+                (_, name) => usage.count(name.unwrap_or_default(), REMOVED, *count),
             }
         }
         usage

@@ -11,9 +11,7 @@ use super::survey::{self, SavedLocks};
 use crate::admin::server as admin;
 use crate::clock::unix_milliseconds;
 use crate::config::{ClusterConfig, ClusterError, ConfigError, Settings};
-use crate::credentials::{
-    Files, applications, client_tls, client_tokens, combine, operator_tokens, peer_tls, peer_tokens,
-};
+use crate::credentials::{Files, client_tls, peer_tls};
 use crate::monitoring::http;
 use crate::network::transport::listener;
 use crate::network::transport::occupant::Occupant;
@@ -157,28 +155,18 @@ impl Findings {
     }
 
     fn check_credentials(&mut self, settings: &Settings) {
-        let mut files = Files::default();
-        let unlimited = self.check(client_tokens(settings, &mut files));
-        if let Some((unlimited, limited)) =
-            unlimited.zip(self.check(applications(settings, &mut files)))
-        {
-            combine(settings, &mut files, unlimited, limited);
-        }
-        self.check(operator_tokens(settings, &mut files));
+        let mut files = Files::new(settings);
+        self.faults.extend_from_slice(files.token_faults());
         self.check(client_tls(settings, &mut files));
-        if settings.peer_token.is_some() || settings.peer_token_file.is_some() {
-            self.check(peer_tokens(settings, &mut files));
-        }
         self.check(peer_tls(settings, &mut files));
 
         let now = unix_milliseconds() / 1_000;
-        let flaws = files.flaws();
         self.notes.extend(files.describe(now));
         self.notes.extend(files.describe_rights());
+        self.faults.extend(files.flaws());
         // Other faults, such as an expired certificate, don't prevent the start.
-        let others = files.faults(now).into_iter().filter(|fault| !flaws.contains(fault));
+        let others = files.faults(now).into_iter().filter(|fault| !self.faults.contains(fault));
         self.notes.extend(others.map(|fault| format!("fault {fault}")));
-        self.faults.extend(flaws);
         self.warnings.extend(files.warnings());
     }
 

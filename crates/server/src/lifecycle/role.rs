@@ -388,8 +388,7 @@ fn cluster_node(
     let peers = Peers::new(shared.clone(), config.clone(), bootstrap.incarnation, credentials)
         .map_err(StartError::Thread)?;
 
-    let tokens = files.client_tokens().expect("those of clients are read first");
-    let compared = OwnSettings::new(settings, tokens, files.operator_tokens());
+    let compared = OwnSettings::new(settings, files.tokens());
     Ok(ClusterNode { shared, config, listener, peers, compared, disk })
 }
 

@@ -9,7 +9,7 @@ use crate::admin::server::Admin;
 use crate::admin::server::remote::{self, Operators};
 use crate::clock::Clock;
 use crate::config::Settings;
-use crate::credentials::{ClientCredentials, Files, PACE, Reload, operator_tokens};
+use crate::credentials::{ClientCredentials, Files, PACE, Reload};
 use crate::driver::outcomes::{self, Outcome};
 use crate::driver::{Shared, most_keys};
 use crate::limits::{HANDSHAKE_TIME_MAX, LINGER_TIME_MAX};
@@ -74,11 +74,9 @@ impl Server {
         }
         settings.check_openness().map_err(StartError::Config)?;
 
-        let mut files = Files::default();
+        let mut files = Files::new(settings);
         let credentials =
             ClientCredentials::read(settings, &mut files).map_err(StartError::Credentials)?;
-        let operator_tokens =
-            operator_tokens(settings, &mut files).map_err(StartError::Credentials)?;
 
         let choice = survey::choose(settings);
         let listeners = settings
@@ -116,7 +114,6 @@ impl Server {
         let acceptor = Arc::new(ClientAcceptor {
             shared,
             credentials,
-            operator_tokens,
             removed_token_grace: settings.removed_token_grace,
             lost: LostConnections::new(limits.authenticated),
             threads,

@@ -9,12 +9,13 @@ const EXAMPLE: &str = "operator carol read carol.token shop/";
 const ALL_KEYS: &str = "all-keys";
 
 /// A parsed `operator` line. Its token file hasn't been read yet.
-pub(in crate::credentials) struct OperatorLine {
-    pub(in crate::credentials) line: usize,
-    pub(in crate::credentials) name: String,
-    pub(in crate::credentials) may_release: bool,
+#[derive(Clone)]
+pub(super) struct OperatorLine {
+    pub(super) line: usize,
+    pub(super) name: String,
+    pub(super) may_release: bool,
     /// Empty if `mistake` is set. The operator then has no keys.
-    pub(in crate::credentials) prefixes: Vec<String>,
+    pub(super) prefixes: Vec<String>,
     pub(super) token_path: PathBuf,
     /// Why it is unclear which keys were meant. If this made the rights file invalid, a reload
     /// would leave the operator with the keys that the edit may have been meant to take away.

@@ -4,7 +4,7 @@
 use super::connection::Session;
 use super::lost::LostConnections;
 use super::mismatch::{Expected, Mismatch};
-use crate::credentials::{ClientCredentials, OperatorLogin, OperatorTokens};
+use crate::credentials::{ClientCredentials, OperatorLogin};
 use crate::driver::Shared;
 use crate::driver::outcomes::Outcome;
 use crate::limits::TLS_PLACE_COUNT;
@@ -36,8 +36,6 @@ use tracing::debug;
 pub(crate) struct ClientAcceptor {
     pub(crate) shared: Arc<Shared>,
     pub(crate) credentials: ClientCredentials,
-    /// `None` if the server has neither a file of operators' tokens nor a rights file.
-    pub(crate) operator_tokens: Option<OperatorTokens>,
     /// How long connections stay open after their token is removed.
     pub(crate) removed_token_grace: Duration,
     pub(crate) lost: LostConnections,
@@ -236,15 +234,14 @@ impl ClientAcceptor {
         Expected {
             has_tls: self.credentials.tls().is_some(),
             has_token: self.credentials.tokens().is_required(),
-            has_operator_token: self.operator_tokens.as_ref().is_some_and(|all| !all.is_empty()),
+            has_operator_token: self.credentials.tokens().has_operator(),
             is_cluster: self.mode != Mode::Single,
         }
     }
 
     fn find_operator(&self, hello: &Hello, proof: &[u8; PROOF_SIZE_BYTES]) -> Option<Accepted> {
-        let tokens = self.operator_tokens.as_ref()?;
         let message = proof_message(hello, &operator_fingerprint(&self.fingerprint));
-        tokens.find(&message, proof).map(Accepted::Operator)
+        self.credentials.tokens().find_operator(&message, proof).map(Accepted::Operator)
     }
 
     /// Counts a failed handshake.

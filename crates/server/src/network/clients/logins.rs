@@ -11,9 +11,9 @@ use tokio::time;
 pub(crate) async fn review(acceptor: Arc<ClientAcceptor>) {
     loop {
         time::sleep(LOGIN_REVIEW_PAUSE).await;
-        let accepted = acceptor.credentials.tokens().accepted();
+        let tokens = acceptor.credentials.tokens();
         let ClientAcceptor { shared, removed_token_grace, .. } = &*acceptor;
-        for client in shared.review_logins(&accepted, *removed_token_grace) {
+        for client in shared.review_logins(&|id| tokens.accepted(id), *removed_token_grace) {
             let application = client.application();
             let whose = application.map(|name| format!("application {name}: ")).unwrap_or_default();
             let reason = format_args!(

@@ -103,7 +103,7 @@ fn no_setting_shows_a_secret_that_was_given_as_its_path() {
         .get_arguments()
         .filter(|arg| arg.get_value_names().is_some_and(|names| names == ["PATH"]))
         .filter_map(|arg| arg.get_long().zip(arg.get_env()?.to_str()))
-        .filter(|(long, _)| !CREATED_PATHS.contains(long))
+        .filter(|(long, _)| !CREATED_PATHS.contains(long) && !long.ends_with("token-file"))
         .collect();
     assert!(settings.contains(&("tls-key", "TICKETING_TLS_KEY")), "{settings:?}");
 
@@ -136,6 +136,22 @@ fn no_setting_shows_a_secret_that_was_given_as_its_path() {
 }
 
 #[test]
+fn a_token_file_that_is_missing_is_named_by_its_setting() {
+    let node = Node::new(&["--tls"]);
+    for name in
+        ["TICKETING_TOKEN_FILE", "TICKETING_PEER_TOKEN_FILE", "TICKETING_OPERATOR_TOKEN_FILE"]
+    {
+        for secret in [TOKEN, "0b5a94e0-7c1f-4d92-b7e6-0a8539f2c41d", "k8Qz/Tr7oXw2LmP9vBn4"] {
+            for command in [&[][..], &["check"]] {
+                let output = node.run(command, &[(name, secret)]);
+                let is_named = output.contains(&format!("{name}: the token file cannot be read"));
+                assert!(is_named && !leaks(&output, secret), "{output}");
+            }
+        }
+    }
+}
+
+#[test]
 fn a_secret_is_hidden_with_whatever_its_file_had_around_it() {
     let node = Node::new(&["--tls"]);
     let key = new_key();
@@ -160,10 +176,8 @@ fn a_path_that_is_named_after_a_hash_is_shown() {
     let node = Node::new(&["--tls"]);
     fs::write(node.path(TOKEN), "").expect("written");
 
-    for path in [TOKEN, &format!("volumes/{TOKEN}")] {
-        let output = node.run(&["check"], &[("TICKETING_TOKEN_FILE", path)]);
-        assert!(output.contains(&format!("token file {path} ")), "{output}");
-    }
+    let output = node.run(&["check"], &[("TICKETING_TOKEN_FILE", TOKEN)]);
+    assert!(output.contains(&format!("token file {TOKEN} ")), "{output}");
 }
 
 #[test]
@@ -195,35 +209,14 @@ fn a_reference_to_a_secret_gets_a_warning_wherever_it_is_used_as_a_token() {
 }
 
 #[test]
-fn a_node_without_files_warns_if_its_peer_token_is_the_client_token() {
-    let mut node = Node::new(&[]);
-    assert!(!node.run(&["check"], &[]).contains("also a client token"));
-
-    let token = node.variables["TICKETING_TOKEN"].clone();
-    node.variables.insert("TICKETING_PEER_TOKEN".into(), token);
-    let _server = node.start();
-    node.expect_warning("TICKETING_PEER_TOKEN: this peer token is also a client token");
-}
-
-#[test]
-fn a_node_warns_for_as_long_as_an_application_has_a_peer_token() {
-    let mut node = Node::new(&[]);
-    let own = node.variables.remove("TICKETING_PEER_TOKEN").expect("a peer token");
-    let (peers, rights) = (node.path("peers"), node.path("rights"));
-    fs::write(&peers, &own).expect("written");
-    fs::write(&rights, format!("application a\ntoken {TOKEN}\nall-keys\n")).expect("written");
-    node.variables.insert("TICKETING_PEER_TOKEN_FILE".into(), peers.clone());
-    node.variables.insert("TICKETING_RIGHTS_FILE".into(), rights);
-    let server = node.start();
-
-    fs::write(&peers, format!("{own}\n# old\n'{TOKEN}'\n")).expect("written");
-    server.signal("HUP");
-    node.expect_warning("TICKETING_PEER_TOKEN_FILE:3: this peer token is also a client token");
-
-    fs::write(&peers, &own).expect("written");
-    server.signal("HUP");
-    eventually("the warning ends", || {
-        let status = node.run(&["status"], &[]);
-        status.contains("PEER_TOKEN_FILE tokens=1") && !status.contains("also a client token")
-    });
+fn a_node_refuses_a_peer_token_that_is_the_client_token() {
+    let node = Node::new(&[]);
+    let token = &node.variables["TICKETING_TOKEN"];
+    for command in [&[][..], &["check"]] {
+        let output = node.run(command, &[("TICKETING_PEER_TOKEN", token)]);
+        assert!(
+            output.contains("only have one role") && !output.contains("would start"),
+            "{output}"
+        );
+    }
 }

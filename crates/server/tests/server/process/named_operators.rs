@@ -282,18 +282,19 @@ fn a_server_with_an_operator_needs_tls_beyond_loopback() {
 }
 
 #[test]
-fn a_token_in_both_files_is_limited_and_makes_the_server_unhealthy() {
+fn a_reload_gives_no_named_operator_all_rights() {
     let home = files(&[DAN]);
     let unlimited = path(&home, "operator");
-    fs::write(&unlimited, format!("{OPERATOR}\n{}\n", token_of("dan"))).expect("written");
+    fs::write(&unlimited, OPERATOR).expect("written");
     let site = Site::with(home, &["--operator-token-file", &unlimited]);
-
     let token = site.take(&["bank/1"]);
+
+    fs::write(&unlimited, format!("{OPERATOR}\n{}\n", token_of("dan"))).expect("written");
+    site.rig.server.signal("HUP");
+    let fault =
+        "\nfault TICKETING_OPERATOR_TOKEN_FILE:2: this token is also listed for operator dan";
+    eventually("a fault", || site.rig.run(&["status"]).output.contains(fault));
     assert_refused(&site.release("dan", "bank/1", token), "may only read");
-    let status = site.rig.run(&["status"]).output;
-    let fault = "\nfault TICKETING_OPERATOR_TOKEN_FILE:2: operator dan has this token too";
-    assert!(status.contains("\nhealthy false\n") && status.contains(fault), "{status}");
-    assert!(site.rig.logged("operator dan has this token too").contains("ERROR"));
 
     assert!(site.release("operator", "bank/1", token).status.success());
     let line = site.rig.logged("an operator has released");

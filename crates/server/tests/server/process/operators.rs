@@ -171,10 +171,10 @@ fn tokens_are_rotated_and_none_serves_both_clients_and_operators() {
     site.reload_until("TICKETING_OPERATOR_TOKEN_FILE tokens=1");
     assert_eq!(works(), [false, true]);
 
-    let conflict = "TICKETING_OPERATOR_TOKEN_FILE:1: clients have this token too";
+    let conflict = "also listed for operators with all rights, at TICKETING_OPERATOR_TOKEN_FILE:1";
     fs::write(&site.clients, format!("{CLIENT}\n'{OTHER}'\n")).expect("written");
     site.reload_until(conflict);
-    assert_eq!(works(), [false, false]);
+    assert_eq!(works(), [false, true]);
 
     let rights = file(&format!("application shop\ntoken {OTHER}\nprefix shop/\n"));
     let own = ["--listen", "127.0.0.1:0", "--operator-token-file", path(&site.operators)];

@@ -60,16 +60,6 @@ impl Rig {
         eventually(words, || self.admin(&["status"]).contains(words));
     }
 
-    /// The warnings of `check`.
-    fn check(&self) -> String {
-        let path = |name| self.path(name).display().to_string();
-        let files =
-            [("TICKETING_RIGHTS_FILE", path("rights")), ("TICKETING_TOKEN_FILE", path("tokens"))];
-        let checked = run(&["check", "--listen", "127.0.0.1:0"], &files);
-        assert!(checked.status.success(), "{}", checked.errors);
-        checked.errors
-    }
-
     fn replace(&self, name: &str, content: &str) {
         fs::write(self.path(name), content).expect("written");
         self.server.signal("HUP");
@@ -89,7 +79,7 @@ fn is_refused(client: &mut Client, request: &[u8]) -> bool {
 
 #[test]
 fn an_application_reaches_only_its_own_keys_and_is_named() {
-    let rig = Rig::new(Some(&format!("{OPERATOR}\n{SHOP}\n")), &[]);
+    let rig = Rig::new(Some(OPERATOR), &[]);
     let (mut shop, mut bank) = (rig.client(SHOP), rig.client(BANK));
     let held = bank.take(1, "bank/a", 60);
     shop.take(1, "shop/a", 60);
@@ -261,27 +251,40 @@ fn with_a_grace_the_connections_of_removed_tokens_end() {
 }
 
 #[test]
-fn a_token_in_both_files_is_warned_of_and_its_deletion_widens_no_connection() {
-    let rig = Rig::new(Some(SHOP), &[]);
-    let (mut shop, mut bank) = (rig.client(SHOP), rig.client(BANK));
-    let held = bank.take(1, "bank/a", 60);
-    let both = "TICKETING_TOKEN_FILE:1: application shop has this token too";
-    let warnings = (rig.check(), rig.admin(&["status"]));
+fn a_token_moves_into_the_rights_file_with_its_connections_and_locks() {
+    let moved = "secret-of-the-mail";
+    let rig = Rig::new(Some(&format!("{OPERATOR}\n{moved}\n")), &["--removed-token-grace", "0s"]);
+    let mut mail = rig.client(moved);
+    let held = mail.take(1, "mail/a", 60);
 
-    let locked_out = "application shop\nprefix shop/\n";
-    rig.replace("rights", &[locked_out, &OF_BANK.replace("bank/", "bank/a")].concat());
-    eventually("the review is over", || is_refused(&mut bank, &acquire(9, 0, 60, "bank/b")));
-    rig.client(SHOP).take(1, "anything", 60);
-    assert!(is_refused(&mut shop, &release(9, held, "bank/a")));
-
-    assert!(warnings.0.contains(both) && warnings.1.contains(both), "{warnings:?}");
-    let fallen = "TICKETING_TOKEN_FILE:1: this token was removed from application shop";
-    [both, fallen].into_iter().for_each(|warning| rig.wait_for_log(warning));
-    rig.wait_for_status(&format!("\nwarning {fallen}"));
-    assert!(rig.check().contains("application shop has no token, but can still use every key"));
-    rig.replace("rights", OF_BANK);
+    let of_mail = format!("application mail\ntoken {moved}\nprefix mail/\n");
+    rig.replace("rights", &[OF_SHOP, OF_BANK, &of_mail].concat());
+    rig.wait_for_status("fault TICKETING_RIGHTS_FILE:9: this token is also listed for clients");
     rig.replace("tokens", OPERATOR);
-    eventually("all is well", || !rig.admin(&["status"]).contains("warning"));
+    rig.wait_for_status("token place=TICKETING_RIGHTS_FILE:9 application=mail connections=1");
+
+    assert!(is_refused(&mut rig.client(moved), &acquire(9, 0, 60, "bank/a")));
+    mail.send(&release(2, held, "mail/a"));
+    assert_eq!(mail.receive(), Reply::Released { request_id: id(2) });
+}
+
+#[test]
+fn a_bad_token_file_revokes_and_holds_up_no_other_file() {
+    let leaked = "secret-that-has-leaked";
+    let rig = Rig::new(Some(&format!("{OPERATOR}\n{leaked}\n")), &[]);
+    fs::write(rig.path("shop"), SHOP).expect("written");
+    let of_shop = "application shop\ntoken-file shop\nprefix shop/\n";
+    rig.replace("rights", &[of_shop, OF_BANK].concat());
+    rig.wait_for_status("token place=TICKETING_RIGHTS_FILE:2:1 ");
+
+    fs::write(rig.path("tokens"), format!("{OPERATOR}\n// rotated\n")).expect("written");
+    fs::write(rig.path("shop"), format!("{SHOP}\na remark\n")).expect("written");
+    rig.replace("rights", of_shop);
+    rig.wait_for_status(
+        "TOKEN_FILE tokens=1\nTICKETING_RIGHTS_FILE applications=1 tokens=1\nfault ",
+    );
+    let is_accepted = |token| rig.verdict(Some(token)) == Some(VERDICT_ACCEPTED);
+    assert_eq!([OPERATOR, SHOP, leaked, BANK].map(is_accepted), [true, true, false, false]);
 }
 
 #[test]

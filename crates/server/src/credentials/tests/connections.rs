@@ -1,16 +1,11 @@
-//! Random edits and reloads of a token file, a rights file and a token file that this names.
+//! What random edits and reloads do to the connections that are open.
 
-use super::files::Occasion;
-use super::{ClientCredentials, Files};
+use super::Rig;
 use crate::config::Settings;
 use crate::lifecycle::engine_settings::engine_settings;
 use crate::limits::{CREDENTIAL_CHECK_PAUSE, CREDENTIAL_READ_TIME_MAX};
 use clap::Parser;
-use std::ffi::CString;
-use std::path::Path;
 use std::time::Duration;
-use std::{fs, io};
-use ticketing_auth::ClientToken;
 use ticketing_engine::requests::Engine;
 use ticketing_lock_core::{Instant, SessionId};
 use ticketing_test_models::network::Random;
@@ -19,13 +14,14 @@ const SEED_COUNT: u64 = 100;
 const STEP_COUNT: usize = 40;
 const NOW: Instant = Instant::from_nanos(0);
 const KEYS: [&str; 5] = ["a/1", "a/b/1", "b/1", "c/1", "other"];
-const TOKENS: [&str; 6] = [
+const TOKENS: [&str; 7] = [
     "the-token-number-0",
     "the-token-number-1",
     "the-token-number-2",
     "the-token-number-3",
     "'the-token-number-1'",
     "'the-token-number-2'",
+    "the-token-number-4",
 ];
 const RIGHTS: [&str; 13] = [
     "application a",
@@ -48,30 +44,26 @@ const FILES: [(&str, &[&str]); 3] = [("tokens", &TOKENS), ("rights", &RIGHTS), (
 type Contents = [Vec<&'static str>; FILES.len()];
 
 /// The parts of a server that decide which keys a connection may use.
-struct Rig {
-    home: tempfile::TempDir,
-    files: Files,
-    credentials: ClientCredentials,
+struct Server {
+    rig: Rig,
     engine: Engine,
     sessions: Vec<SessionId>,
 }
 
-impl Rig {
+fn files(contents: &Contents) -> Vec<(&'static str, String)> {
+    FILES.iter().zip(contents).map(|((name, _), lines)| (*name, lines.join("\n"))).collect()
+}
+
+impl Server {
     fn start(contents: &Contents) -> Self {
-        let home = tempfile::tempdir().expect("a directory");
-        write(&home, contents);
-        let flag = |flag, name| format!("--{flag}={}", home.path().join(name).display());
-        let flags = [flag("token-file", "tokens"), flag("rights-file", "rights")];
-        let settings = Settings::parse_from(["server".to_owned()].into_iter().chain(flags));
-        let mut files = Files::default();
-        let credentials = ClientCredentials::read(&settings, &mut files).expect("valid");
-        let engine = Engine::new(&engine_settings(&settings, NOW).expect("random bytes"));
-        Self { home, files, credentials, engine, sessions: Vec::new() }
+        let flags = ["--token-file", "tokens", "--rights-file", "rights"];
+        let rig = Rig::start(&files(contents), &flags).expect("valid");
+        let engine = Engine::new(&engine_settings(&rig.settings, NOW).expect("random bytes"));
+        Self { rig, engine, sessions: Vec::new() }
     }
 
     fn connect(&mut self, token: &str) {
-        let proof = ClientToken::new(token.as_bytes()).expect("a token").prove(b"hello");
-        if let Some(login) = self.credentials.tokens().find(b"hello", &proof) {
+        if let Some(login) = self.rig.client(token) {
             let session = self.engine.reserve(0).expect("room");
             self.engine.open_as(session, login).expect("no limit");
             self.sessions.push(session);
@@ -80,13 +72,15 @@ impl Rig {
 
     /// Returns whether all files are in force.
     fn reload(&mut self, contents: &Contents) -> bool {
-        write(&self.home, contents);
-        self.files.check(Occasion::Request, 0);
-        self.files.faults(0).is_empty()
+        files(contents).iter().for_each(|(name, content)| self.rig.write(name, content));
+        self.rig.reload();
+        self.rig.faults().is_empty()
     }
 
-    fn review(&mut self) {
-        self.engine.review_logins(&self.credentials.tokens().accepted(), Duration::MAX, NOW);
+    /// Returns the connections that the server ends.
+    fn review(&mut self, grace: Duration, now: Instant) -> Vec<SessionId> {
+        let tokens = self.rig.tokens();
+        self.engine.review_logins(&|id| tokens.accepted(id), grace, now)
     }
 
     /// For each connection and key, whether the one may use the other.
@@ -95,15 +89,6 @@ impl Rig {
         rights
             .flat_map(|it| KEYS.map(|key| it.is_none_or(|it| it.allows(key.as_bytes()))))
             .collect()
-    }
-}
-
-fn write(home: &tempfile::TempDir, contents: &Contents) {
-    for ((name, _), lines) in FILES.iter().zip(contents) {
-        let path = home.path().join(name);
-        // Some file systems wait for the disk when a file is overwritten.
-        let _ = fs::remove_file(&path);
-        fs::write(path, lines.join("\n")).expect("written");
     }
 }
 
@@ -123,9 +108,8 @@ fn no_open_connection_gains_a_key_by_a_deletion() {
     for seed in 0..SEED_COUNT {
         let mut random = Random::new(seed);
         let mut pick = |count: usize| random.below(count as u64) as usize;
-        let tokens = vec![TOKENS[pick(TOKENS.len())], TOKENS[pick(TOKENS.len())]];
-        let mut valid: Contents = [tokens, RIGHTS.to_vec(), vec![TOKENS[2]]];
-        let mut rig = Rig::start(&valid);
+        let mut valid: Contents = [vec![TOKENS[6]], RIGHTS.to_vec(), vec![TOKENS[2]]];
+        let mut rig = Server::start(&valid);
         TOKENS.iter().for_each(|token| rig.connect(token));
         for step in 0..STEP_COUNT {
             let (before, mut contents, is_deletion) = (rig.allowed(), valid.clone(), pick(2) == 0);
@@ -144,7 +128,7 @@ fn no_open_connection_gains_a_key_by_a_deletion() {
             // A new connection may come before the open ones have got their present rights.
             rig.connect(TOKENS[pick(TOKENS.len())]);
             let early = rig.allowed();
-            rig.review();
+            rig.review(Duration::MAX, NOW);
             for after in [early, rig.allowed()].iter().filter(|_| is_accident) {
                 let changes = || before.iter().zip(after).filter(|(was, is)| was != is);
                 let has_gained = changes().any(|(_, is)| *is);
@@ -154,7 +138,7 @@ fn no_open_connection_gains_a_key_by_a_deletion() {
             if is_valid {
                 valid = contents;
             } else if rig.reload(&valid) {
-                rig.review();
+                rig.review(Duration::MAX, NOW);
             } else {
                 // The edit has added a line `application`, which cannot be deleted alone.
                 break;
@@ -172,22 +156,10 @@ fn by_default_a_removed_token_loses_its_connections_after_two_minutes() {
     assert!(grace > 2 * reload_time_max);
 
     let with = |tokens: &[&'static str]| [tokens.to_vec(), RIGHTS[..3].to_vec(), Vec::new()];
-    let mut rig = Rig::start(&with(&TOKENS[1..3]));
+    let mut rig = Server::start(&with(&TOKENS[1..3]));
     TOKENS[..3].iter().for_each(|token| rig.connect(token));
     assert!(rig.reload(&with(&TOKENS[1..2])));
 
-    let accepted = rig.credentials.tokens().accepted();
-    let ended = [0, 119, 120].map(|seconds| {
-        rig.engine.review_logins(&accepted, grace, Instant::from_nanos(seconds * 1_000_000_000))
-    });
+    let ended = [0, 119, 120].map(|it| rig.review(grace, Instant::from_nanos(it * 1_000_000_000)));
     assert_eq!(ended, [vec![], vec![], vec![rig.sessions[2]]]);
-}
-
-/// Creates a named pipe for the tests of the other modules.
-#[expect(unsafe_code, reason = "`rustix` has no `mkfifoat` on macOS")]
-pub(super) fn make_pipe(path: &Path) {
-    let path = CString::new(path.as_os_str().as_encoded_bytes()).expect("a path");
-    // SAFETY: the call only reads the string.
-    let result = unsafe { libc::mkfifo(path.as_ptr(), libc::S_IRWXU) };
-    assert_eq!(result, 0, "{path:?}: {}", io::Error::last_os_error());
 }

@@ -1,15 +1,11 @@
-//! `operator` lines as people write and edit them, read from real files.
+//! The `operator` lines of the rights file.
 
+use super::super::OperatorRights;
 use super::super::comparison::{COMPARED, OwnSettings};
-use super::super::files::Occasion;
-use super::super::{ClientCredentials, Files, OperatorLogin, OperatorTokens, operator_tokens};
-use super::*;
-use crate::config::Settings;
+use super::{OperatorLogin, Rig};
 use crate::limits::APPLICATION_TOKEN_COUNT_MAX;
-use clap::Parser;
-use std::fs;
-use tempfile::TempDir;
-use ticketing_auth::PeerTokens;
+use std::sync::Arc;
+use ticketing_auth::{ClientToken, PeerTokens};
 
 const SHOP: &str = "the-secret-of-the-shop";
 const CAROL: &str = "the-secret-of-carol";
@@ -21,65 +17,26 @@ const OF_ERIN: &str = "operator erin release erin.token shop/,order-\n";
 /// The flag for a file of unlimited operators' tokens, which begins with [`OTHER`].
 const UNLIMITED: &[&str] = &["--operator-token-file", "other.token"];
 
-/// The parts of a server that decide what an operator may do. It opens no socket.
-struct Rig {
-    home: TempDir,
-    settings: Settings,
-    files: Files,
-    clients: ClientCredentials,
-    operators: OperatorTokens,
+/// Starts with a rights file of the shop and these lines.
+fn start(lines: &str, flags: &[&str]) -> Result<Rig, String> {
+    let rights = format!("{OF_SHOP}{lines}");
+    let files =
+        [("carol.token", CAROL), ("erin.token", ERIN), ("other.token", OTHER), ("rights", &rights)];
+    Rig::start(&files, &[&["--rights-file", "rights"], flags].concat())
 }
 
 impl Rig {
-    /// Starts with a rights file of the shop and these lines.
-    fn start(lines: &str, flags: &[&str]) -> Result<Self, String> {
-        let home = tempfile::tempdir().expect("a directory");
-        let rights = format!("{OF_SHOP}{lines}");
-        let tokens = [("carol.token", CAROL), ("erin.token", ERIN), ("other.token", OTHER)];
-        for (name, content) in tokens.into_iter().chain([("rights", &*rights)]) {
-            fs::write(home.path().join(name), content).expect("written");
-        }
-
-        let arguments = ["server", "--rights-file", "rights"].iter().chain(flags);
-        let settings = Settings::parse_from(arguments.map(|word| {
-            let path = home.path().join(word);
-            if path.exists() { path } else { word.into() }
-        }));
-        let mut files = Files::default();
-        let clients = ClientCredentials::read(&settings, &mut files).map_err(|e| e.to_string())?;
-        let operators = operator_tokens(&settings, &mut files).map_err(|e| e.to_string())?;
-        Ok(Self { home, settings, files, clients, operators: operators.expect("a rights file") })
-    }
-
-    fn replace(&mut self, name: &str, content: &str) {
-        fs::write(self.home.path().join(name), content).expect("written");
-        self.files.check(Occasion::Request, 0);
-    }
-
-    fn login(&self, token: &str) -> Option<OperatorLogin> {
-        self.operators.find(b"message", &prove(token))
-    }
-
-    fn faults(&mut self) -> String {
-        self.files.faults(0).join("\n")
-    }
-
     /// The number that this server would report to other nodes for a setting.
     fn number(&self, setting: &str) -> u32 {
-        let tokens = self.files.client_tokens().expect("read");
-        let mut own = OwnSettings::new(&self.settings, tokens, self.files.operator_tokens());
+        let mut own = OwnSettings::new(&self.settings, self.files.tokens());
         let peers = PeerTokens::from_value("peers", "the-secret-of-the-nodes").expect("valid");
         own.numbers(&peers)[COMPARED.iter().position(|it| it.name == setting).expect(setting)]
     }
 }
 
-fn prove(token: &str) -> [u8; PROOF_SIZE_BYTES] {
-    ClientToken::new(token.as_bytes()).expect("valid").prove(b"message")
-}
-
 fn named(name: &str, may_release: bool, prefixes: &[&str]) -> Option<OperatorLogin> {
-    let keys = Rights::new(name, prefixes.iter().copied(), None);
-    Some(OperatorLogin::Named(Arc::new(OperatorRights { keys, may_release })))
+    let prefixes = Vec::from_iter(prefixes.iter().map(ToString::to_string));
+    Some(OperatorLogin::Named(Arc::new(OperatorRights::new(name, may_release, &prefixes))))
 }
 
 fn carol() -> Option<OperatorLogin> {
@@ -91,7 +48,7 @@ fn erin() -> Option<OperatorLogin> {
 }
 
 fn fault(lines: &str) -> String {
-    let message = Rig::start(lines, &[]).err().expect(lines);
+    let message = start(lines, &[]).err().expect(lines);
     assert!(!message.contains("secret"), "{message}");
     message
 }
@@ -108,9 +65,9 @@ fn every_usual_way_to_save_the_lines_gives_the_same_rights() {
         clean.replace('\n', " #bank/\n"),
         format!("{OF_CAROL}application erin\nall-keys\n{OF_ERIN}"),
     ] {
-        let rig = Rig::start(&lines, &[]).expect(&lines);
-        assert_eq!([CAROL, ERIN, SHOP].map(|token| rig.login(token)), [carol(), erin(), None]);
-        let is_client = |token| rig.clients.tokens().find(b"message", &prove(token)).is_some();
+        let rig = start(&lines, &[]).expect(&lines);
+        assert_eq!([CAROL, ERIN, SHOP].map(|token| rig.operator(token)), [carol(), erin(), None]);
+        let is_client = |token| rig.client(token).is_some();
         assert_eq!([CAROL, ERIN, SHOP].map(is_client), [false, false, true]);
     }
 }
@@ -134,7 +91,7 @@ fn a_mistake_is_named_with_its_line_and_no_token_is_shown() {
         ("operator a read erin.token a\noperator b read erin.token a", "listed for operator a"),
         (
             "operator a read erin.token a\napplication b\ntoken-file erin.token\nall-keys",
-            "line 4: a token of operator a is also listed for application b",
+            "TICKETING_RIGHTS_FILE:4:1: this token is also listed for application b",
         ),
     ] {
         let message = fault(line);
@@ -162,13 +119,13 @@ fn a_further_word_or_an_empty_prefix_leaves_only_that_operator_without_keys() {
         "shop/,,order-",
         ",",
     ] {
-        let mut rig = Rig::start(&[OF_CAROL, OF_ERIN].concat(), &[]).expect("valid");
+        let mut rig = start(&[OF_CAROL, OF_ERIN].concat(), &[]).expect("valid");
         rig.replace(
             "rights",
             &format!("{OF_SHOP}{OF_CAROL}operator erin release erin.token {keys}"),
         );
 
-        assert_eq!([CAROL, ERIN].map(|it| rig.login(it)), [carol(), named("erin", true, &[])]);
+        assert_eq!([CAROL, ERIN].map(|it| rig.operator(it)), [carol(), named("erin", true, &[])]);
         assert_eq!(rig.faults(), "", "{keys}");
         let [warning] = &rig.files.warnings()[..] else { panic!("one warning for {keys}") };
         assert!(warning.contains("line 5: operator erin has no keys, because "), "{warning}");
@@ -176,18 +133,11 @@ fn a_further_word_or_an_empty_prefix_leaves_only_that_operator_without_keys() {
 }
 
 #[test]
-fn an_operator_with_only_a_remark_has_no_keys_even_if_its_token_is_also_unlimited() {
-    let rig = Rig::start("operator erin release other.token - see Carol", UNLIMITED).expect("ok");
-    let Some(OperatorLogin::Named(rights)) = rig.login(OTHER) else { panic!("a named operator") };
-    assert!(!rights.may_see(b"see") && !rights.may_see(b"-") && !rights.may_see_some(b""));
-}
-
-#[test]
 fn unusual_prefixes_are_kept_without_a_warning() {
     let keys = "order- jobs[eu]/ all/ all- allocation /locks/ {user}: {cart: jobs[ f(x) a->b -x";
     let keys = keys.replace(' ', ",");
-    let mut rig = Rig::start(&format!("operator erin read erin.token {keys}"), &[]).expect("valid");
-    assert_eq!(rig.login(ERIN), named("erin", false, &Vec::from_iter(keys.split(','))));
+    let rig = start(&format!("operator erin read erin.token {keys}"), &[]).expect("valid");
+    assert_eq!(rig.operator(ERIN), named("erin", false, &Vec::from_iter(keys.split(','))));
     assert_eq!(rig.files.warnings(), [""; 0]);
 }
 
@@ -199,9 +149,8 @@ fn prefixes_that_would_hide_the_operators_own_locks_get_a_warning() {
         ("shop/;order-", "position 1 contains a semicolon"),
         ("a/,shop/;order-", "position 2 contains a semicolon"),
     ] {
-        let mut rig =
-            Rig::start(&format!("operator erin read erin.token {keys}"), &[]).expect(keys);
-        assert_eq!(rig.login(ERIN), named("erin", false, &Vec::from_iter(keys.split(','))));
+        let rig = start(&format!("operator erin read erin.token {keys}"), &[]).expect(keys);
+        assert_eq!(rig.operator(ERIN), named("erin", false, &Vec::from_iter(keys.split(','))));
         let warnings = rig.files.warnings();
         assert!(matches!(&warnings[..], [only] if only.contains(expected)), "{warnings:?}");
     }
@@ -217,7 +166,7 @@ fn no_warning_or_fault_shows_a_prefix() {
     let words = odd.iter().filter(|it| !it.contains(',')).chain(&only_for_operators);
 
     for line in lines.chain(words.map(|it| format!("operator erin read erin.token {it},a"))) {
-        let mut rig = Rig::start("", &[]).expect("valid");
+        let mut rig = start("", &[]).expect("valid");
         rig.replace("rights", &format!("{OF_SHOP}{line}"));
         let said = rig.faults() + &rig.files.warnings().concat();
         assert!(said.contains("line 4: ") && !said.contains("hidden"), "{said}");
@@ -238,8 +187,8 @@ fn a_line_that_is_appended_without_a_newline_gives_no_keys() {
     for (last, secret) in [(OF_CAROL.trim_end(), CAROL), (OF_ERIN.trim_end(), ERIN)] {
         let indented = appended.iter().chain(&["all-keys"]).map(|line| format!("  {line}"));
         for line in indented.chain(appended.map(str::to_owned)).chain(["# for bank/".into()]) {
-            let rig = Rig::start(&format!("{last}{line}"), &[]).expect(&line);
-            let Some(OperatorLogin::Named(rights)) = rig.login(secret) else { panic!("{line}") };
+            let rig = start(&format!("{last}{line}"), &[]).expect(&line);
+            let Some(OperatorLogin::Named(rights)) = rig.operator(secret) else { panic!("{line}") };
             assert!(!rights.may_see_some(b""), "{line}");
         }
         for line in ["all-keys", "#bank/"] {
@@ -253,112 +202,59 @@ fn a_line_that_is_appended_without_a_newline_gives_no_keys() {
 }
 
 #[test]
-fn a_token_file_that_cannot_be_used_disables_only_its_operator() {
+fn a_token_file_without_a_token_disables_only_its_operator() {
     let commented = format!("# {CAROL}\n");
-    for content in [None, Some(""), Some(&*commented), Some("short"), Some("{{token_of_carol}}")] {
-        let mut rig = Rig::start(&[OF_CAROL, OF_ERIN].concat(), &[]).expect("valid");
+    for content in [None, Some(""), Some(&*commented)] {
+        let mut rig = start(&[OF_CAROL, OF_ERIN].concat(), &[]).expect("valid");
         match content {
             Some(content) => rig.replace("carol.token", content),
-            None => fs::remove_file(rig.home.path().join("carol.token")).expect("there"),
+            None => rig.remove("carol.token"),
         }
-        rig.files.check(Occasion::Request, 0);
+        rig.reload();
 
         assert_eq!(
-            ([CAROL, ERIN].map(|it| rig.login(it)), rig.faults()),
+            ([CAROL, ERIN].map(|it| rig.operator(it)), rig.faults()),
             ([None, erin()], "".into())
         );
         let warnings = rig.files.warnings().concat();
         assert!(warnings.contains("line 4: operator carol is disabled: "), "{warnings}");
 
         rig.replace("carol.token", &format!("{OTHER}\n{CAROL}\n"));
-        assert_eq!([CAROL, OTHER].map(|token| rig.login(token)), [carol(), carol()]);
+        assert_eq!([CAROL, OTHER].map(|token| rig.operator(token)), [carol(), carol()]);
     }
 }
 
 #[test]
-fn a_refused_takeover_keeps_no_deleted_or_narrowed_right() {
+fn a_refused_edit_keeps_no_deleted_or_narrowed_right() {
     let of_bank = format!("token {OTHER}\nprefix bank/\n");
     let mut rig =
-        Rig::start(&format!("application bank\n{of_bank}{OF_CAROL}{OF_ERIN}"), &[]).expect("valid");
+        start(&format!("application bank\n{of_bank}{OF_CAROL}{OF_ERIN}"), &[]).expect("valid");
 
     rig.replace("rights", &format!("{OF_SHOP}{of_bank}operator erin read erin.token shop/"));
-    assert!(rig.faults().contains("has taken over lines of bank"));
-    assert_eq!([CAROL, ERIN].map(|it| rig.login(it)), [None, named("erin", false, &["shop/"])]);
+    assert!(rig.faults().contains("second group"));
+    assert_eq!([CAROL, ERIN].map(|it| rig.operator(it)), [None, None]);
 }
 
 #[test]
 fn no_reload_adds_an_operator_beyond_loopback_without_tls() {
-    let mut rig = Rig::start("", &["--listen", "127.0.0.1:1,192.0.2.1:1"]).expect("valid");
+    let mut rig = start("", &["--listen", "127.0.0.1:1,192.0.2.1:1"]).expect("valid");
     rig.replace("rights", &[OF_SHOP, OF_CAROL].concat());
     assert!(rig.faults().contains("line 4: 192.0.2.1:1 is not a loopback address"));
-    assert!(rig.login(CAROL).is_none() && rig.operators.is_empty());
-}
-
-#[test]
-fn a_token_that_clients_have_too_is_no_operators() {
-    let conflict = "TICKETING_RIGHTS_FILE:4:1: clients have this token too";
-    let message = Rig::start(OF_CAROL, &["--token", CAROL]).err().expect("a conflict");
-    assert!(message.contains(conflict), "{message}");
-
-    let mut rig = Rig::start(OF_CAROL, &["--token", OTHER]).expect("valid");
-    let quoted = format!("'{OTHER}'");
-    rig.replace("carol.token", &format!("{quoted}\n{CAROL}\n"));
-    assert_eq!([OTHER, &quoted, CAROL].map(|token| rig.login(token)), [None, None, carol()]);
-    assert!(rig.files.warnings().concat().contains(conflict));
-}
-
-#[test]
-fn a_token_that_is_also_unlimited_has_only_the_rights_of_its_line() {
-    let mut at_start =
-        Rig::start("operator carol read other.token all-keys", UNLIMITED).expect("ok");
-    assert_eq!(at_start.login(OTHER), carol());
-    assert!(at_start.faults().contains("TOKEN_FILE:1: operator carol has this token too"));
-
-    let mut rig = Rig::start(OF_CAROL, UNLIMITED).expect("valid");
-    let quoted = format!("'{CAROL}'");
-    rig.replace("other.token", &format!("{OTHER}\n{quoted}\n"));
-    let unlimited = Some(OperatorLogin::Unlimited { token_line: 1 });
-    assert_eq!([OTHER, CAROL, &quoted].map(|it| rig.login(it)), [unlimited, carol(), carol()]);
-    assert!(rig.faults().contains("TOKEN_FILE:2: operator carol has this token too"));
-
-    for _ in 0..2 {
-        rig.replace("rights", OF_SHOP);
-        assert!(rig.faults().contains("TOKEN_FILE:2: this token was removed from operator carol"));
-    }
-    rig.replace("other.token", OTHER);
-    assert_eq!((rig.login(CAROL), rig.faults()), (None, String::new()));
-}
-
-#[test]
-fn a_broken_token_file_does_not_make_an_operator_unlimited() {
-    let mut rig = Rig::start(OF_CAROL, UNLIMITED).expect("valid");
-    rig.replace("other.token", &format!("{OTHER}\n{CAROL}\n"));
-
-    for broken in [format!("{CAROL}\na\0b\0"), "short".into(), String::new(), "# none".into()] {
-        rig.replace("carol.token", &broken);
-        assert_eq!(rig.login(CAROL), None, "{broken:?}");
-        assert_eq!(rig.login(OTHER), Some(OperatorLogin::Unlimited { token_line: 1 }));
-        assert!(rig.faults().contains("TOKEN_FILE:2: operator carol has this token too"));
-    }
-
-    rig.replace("carol.token", CAROL);
-    assert_eq!(rig.login(CAROL), carol());
+    assert!(rig.operator(CAROL).is_none() && !rig.tokens().has_operator());
 }
 
 #[test]
 fn a_rights_file_that_is_no_longer_text_leaves_the_rights_as_they_were() {
-    let mut rig = Rig::start(OF_CAROL, UNLIMITED).expect("valid");
-    rig.replace("other.token", CAROL);
-
+    let mut rig = start(OF_CAROL, UNLIMITED).expect("valid");
     rig.replace("rights", &format!("{OF_SHOP}# why\0{OF_CAROL}"));
-    assert_eq!(rig.login(CAROL), carol());
+    assert_eq!(rig.operator(CAROL), carol());
     assert!(rig.faults().contains("line 4: found a NUL byte"));
 }
 
 #[test]
 fn nodes_compare_operators_without_affecting_the_choice_of_a_leader() {
     let numbers = |lines: &str| {
-        let rig = Rig::start(lines, UNLIMITED).expect(lines);
+        let rig = start(lines, UNLIMITED).expect(lines);
         (rig.number("rights"), rig.number("operator_tokens"))
     };
     let (rights, operators) = numbers(&[OF_CAROL, OF_ERIN].concat());
@@ -369,7 +265,7 @@ fn nodes_compare_operators_without_affecting_the_choice_of_a_leader() {
         (OF_ERIN, ""),
         ("erin release", "dan release"),
         ("release", "read"),
-        ("erin.token", "other.token"),
+        ("erin.token", "missing.token"),
         (",order-", ""),
     ] {
         let changed = numbers(&format!("{OF_CAROL}{}", OF_ERIN.replace(old, new)));
@@ -385,7 +281,7 @@ fn without_operator_lines_nodes_report_only_the_unlimited_tokens() {
     for (flags, ids) in [(&[][..], &[][..]), (UNLIMITED, &id)] {
         let message = [&b"settings to compare"[..], blake3::hash(ids).as_bytes()].concat();
         let released = peers.prove(0, ticketing_auth::PeerSide::Dialer, &message);
-        let number = Rig::start("", flags).expect("valid").number("operator_tokens");
+        let number = start("", flags).expect("valid").number("operator_tokens");
         assert_eq!(number.to_be_bytes(), released[..4]);
     }
 }
@@ -394,6 +290,6 @@ fn without_operator_lines_nodes_report_only_the_unlimited_tokens() {
 #[test]
 fn with_operator_lines_nodes_report_the_released_hashes() {
     let lines = [OF_CAROL, OF_ERIN, "operator disabled read missing.token a/"].concat();
-    let rig = Rig::start(&lines, &[]).expect("valid");
+    let rig = start(&lines, &[]).expect("valid");
     assert_eq!([rig.number("rights"), rig.number("operator_tokens")], [312_326_098, 2_597_989_577]);
 }

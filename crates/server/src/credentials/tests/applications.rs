@@ -1,7 +1,12 @@
 //! Rights files as people write them.
 
-use super::*;
+use super::super::roster::{MESSAGE_COUNT_MAX, Roster, TokenSettings};
+use super::prove;
+use crate::config::Settings;
 use crate::limits::{APPLICATION_TOKEN_COUNT_MAX, RIGHTS_FILE_SIZE_BYTES_MAX};
+use clap::Parser;
+use std::sync::Arc;
+use ticketing_engine::requests::access::rights::Rights;
 use ticketing_wire_codec::limits::KEY_SIZE_BYTES_MAX;
 
 const SHOP: &str = "the-secret-of-the-shop";
@@ -10,29 +15,24 @@ const CLEAN: &str = "application shop\ntoken the-secret-of-the-shop\nprefix shop
                      token #an0tHer-secret-t0ken\nall-keys\n";
 
 /// Every token file that the content names has the text `tokens`.
-fn reload(
-    content: &[u8],
-    tokens: &str,
-    before: &Applications,
-) -> Result<Loaded<Applications>, String> {
-    let file = ReadFile { path: "rights".into(), content: Ok(content.into()) };
-    let file = RightsFile::read(&file).map_err(|error| error.to_string())?;
-    let read = |path| ReadFile { path, content: Ok(tokens.into()) };
-    let token_files: Vec<_> = file.token_paths().into_iter().map(read).collect();
-    Applications::new(&file, &token_files, before, false).map_err(|error| error.to_string())
+fn reload(content: &[u8], tokens: &str, before: &Roster) -> Roster {
+    let settings = TokenSettings::new(&Settings::parse_from(["server", "--rights-file=rights"]));
+    before.reloaded(&settings, &mut |path| {
+        Ok(if path == "rights" { content.into() } else { tokens.into() })
+    })
 }
 
-pub(in super::super) fn parse(content: impl AsRef<[u8]>) -> Result<Loaded<Applications>, String> {
-    reload(content.as_ref(), "", &Applications::default())
+fn parse(content: impl AsRef<[u8]>) -> Result<Roster, String> {
+    let started = reload(content.as_ref(), "", &Roster::default());
+    started.faults.first().cloned().map_or(Ok(started), Err)
 }
 
 fn fault(content: impl AsRef<[u8]>) -> String {
     parse(content).err().expect("a fault")
 }
 
-fn rights(applications: &Applications, token: &str) -> Option<Arc<Rights>> {
-    let proof = ClientToken::new(token.as_bytes()).expect("valid").prove(b"message");
-    applications.find(b"message", &proof)?.rights
+fn rights(roster: &Roster, token: &str) -> Option<Arc<Rights>> {
+    roster.tokens.find(b"message", &prove(token))?.rights
 }
 
 #[test]
@@ -56,11 +56,11 @@ fn every_usual_way_to_save_the_file_gives_the_same_rights() {
         utf_16(u16::to_be_bytes),
     ];
     for form in forms {
-        let read = parse(&form).expect("valid").value;
+        let read = parse(&form).expect("valid");
         let of = |token| rights(&read, token);
         assert_eq!(of(SHOP), Some(Rights::new("shop", ["shop/", "größe:"], Some(7)).into()));
         assert_eq!(of("#an0tHer-secret-t0ken"), Some(Rights::new("all", [""], None).into()));
-        assert_eq!((of("a-token-of-no-application"), read.all.len()), (None, 2));
+        assert_eq!((of("a-token-of-no-application"), read.tokens.named.len()), (None, 2));
     }
 }
 
@@ -73,8 +73,11 @@ fn a_line_that_powershell_has_appended_is_a_fault_even_after_a_comment() {
 
 #[test]
 fn the_last_token_of_an_application_can_be_removed() {
-    let read = parse(CLEAN.replace("token the", "# token the")).expect("valid").value;
-    assert_eq!((rights(&read, SHOP), read.all.len(), read.tokens.len()), (None, 2, 1));
+    let read = parse(CLEAN.replace("token the", "# token the")).expect("valid");
+    assert_eq!(
+        (rights(&read, SHOP), read.describe()),
+        (None, vec!["TICKETING_RIGHTS_FILE applications=2 tokens=1".into()])
+    );
 }
 
 #[test]
@@ -100,7 +103,11 @@ fn a_mistake_is_named_with_its_line_and_no_token_is_shown() {
         ("token the-secret-of-the-shop", "token-file", "line 2: `token-file` needs a path"),
         ("token the-secret-of-the-shop", "token-file 'secret'", "line 2: the path contains quotes"),
         (SHOP, "secret", "line 2: the token is 6 bytes"),
-        ("#an0tHer-secret-t0ken", SHOP, "line 7: a token of all is already listed for shop"),
+        (
+            "#an0tHer-secret-t0ken",
+            SHOP,
+            "TICKETING_RIGHTS_FILE:7: this token is also listed for application shop",
+        ),
         ("shop/", "shop/*", "line 3: the prefix ends with *"),
         ("shop/", "shop/,bank/", "line 3: the prefix contains a comma"),
         ("shop/", "'shop/'", "line 3: the prefix contains quotes"),
@@ -139,37 +146,54 @@ fn what_may_be_a_mistake_is_used_with_a_warning() {
         let loaded = parse(CLEAN.replacen(right, odd, 1)).expect(odd);
         let warnings = loaded.warnings.concat();
         assert!(warnings.contains(expected) && !warnings.contains("secret"), "{warnings}");
-        assert!(rights(&loaded.value, if right == SHOP { odd } else { SHOP }).is_some());
+        assert!(rights(&loaded, if right == SHOP { odd } else { SHOP }).is_some());
     }
     let warnings = parse(CLEAN.replace("shop/", "{shop}")).expect("valid").warnings;
     assert!(matches!(&warnings[..], [only] if only.contains("line 7: the token begins with #")));
 }
 
 #[test]
-fn a_start_warns_of_the_trace_of_a_lost_application_line() {
+fn the_trace_of_a_lost_application_line_is_an_error() {
     let (first, second) = ("token the-first-secret-token", "token the-other-secret-token");
-    let warnings = |lines: &[&str]| {
-        parse(format!("application shop\n{}", lines.join("\n"))).expect("valid").warnings
-    };
+    let content = |lines: [&str; 4]| format!("application shop\n{}", lines.join("\n"));
     for lines in [[first, "prefix a", second, "all-keys"], ["prefix a", first, "prefix b", second]]
     {
-        let expected = "line 4: shop has a second group of tokens";
-        assert!(matches!(&warnings(&lines)[..], [only] if only.contains(expected)), "{lines:?}");
+        assert!(fault(content(lines)).contains("line 4: shop has a second group"), "{lines:?}");
     }
     // A new token or prefix is often added at the end.
-    assert_eq!(warnings(&[first, "prefix a", "prefix b", second]), [""; 0]);
-    assert_eq!(warnings(&["prefix a", first, second, "prefix b"]), [""; 0]);
+    assert!(parse(content([first, "prefix a", "prefix b", second])).is_ok());
+    assert!(parse(content(["prefix a", first, second, "prefix b"])).is_ok());
+}
+
+#[test]
+fn an_invalid_edit_revokes_the_lines_that_it_has_removed() {
+    let other = "#an0tHer-secret-t0ken";
+    for line in [format!("token {SHOP}"), "token-file shop".into()] {
+        let content = CLEAN.replace(&format!("token {SHOP}"), &line);
+        let before = reload(content.as_bytes(), SHOP, &Roster::default());
+        for (edited, is_revoked) in [
+            (content.replace(&line, &format!("// {line}")), true),
+            (content.replace(&line, "") + "a remark", true),
+            (content.replace(&line, &format!("  {line} # why")) + "a remark", false),
+            ("<html>".into(), false),
+            (String::new(), false),
+        ] {
+            let after = reload(edited.as_bytes(), SHOP, &before);
+            assert_eq!(rights(&after, SHOP), rights(&before, SHOP).filter(|_| !is_revoked));
+            assert!(rights(&after, other).is_some() && after.faults.len() == 1, "{edited}");
+        }
+    }
 }
 
 #[test]
 fn a_token_file_gives_its_tokens_to_the_application() {
     let content = b"application shop\ntoken-file my secrets/shop # why\nprefix shop/\n";
-    let read = |tokens: &str| reload(content, tokens, &Applications::default());
-    let loaded = read(&format!("# new\n{SHOP}\n'the-old-secret-of-it'\n")).expect("valid");
+    let read = |tokens: &str| reload(content, tokens, &Roster::default());
+    let loaded = read(&format!("# new\n{SHOP}\n'the-old-secret-of-it'\n"));
     for token in [SHOP, "the-old-secret-of-it", "'the-old-secret-of-it'"] {
-        assert_eq!(rights(&loaded.value, token), Some(Rights::new("shop", ["shop/"], None).into()));
+        assert_eq!(rights(&loaded, token), Some(Rights::new("shop", ["shop/"], None).into()));
     }
-    assert!(matches!(loaded.facts, Facts::Rights { applications: 1, tokens: 2 }));
+    assert_eq!(loaded.describe(), ["TICKETING_RIGHTS_FILE applications=1 tokens=2"]);
     assert!(
         loaded.warnings[0].contains("token file my secrets/shop: line 3: the token has a quote")
     );
@@ -177,7 +201,7 @@ fn a_token_file_gives_its_tokens_to_the_application() {
         ("{{secret_of_the_shop}}", "line 2: line 1 of its token file is a placeholder"),
         ("secret", "line 2: line 1 of its token file: the token has 6 bytes"),
     ] {
-        let message = read(tokens).err().expect(tokens);
+        let message = read(tokens).faults.concat();
         assert!(message.contains(expected) && !message.contains("secret"), "{message}");
     }
 }
@@ -185,25 +209,24 @@ fn a_token_file_gives_its_tokens_to_the_application() {
 #[test]
 fn a_token_file_with_only_comments_admits_nobody() {
     let content = b"application shop\ntoken-file shop\nprefix shop/\n";
-    let before = reload(content, SHOP, &Applications::default()).expect("valid").value;
+    let before = reload(content, SHOP, &Roster::default());
     for tokens in [format!("# {SHOP}\n"), format!("#{SHOP}"), format!("\n  # old\r\n#{SHOP}\r\n")] {
-        let Loaded { value, refusal, warnings, .. } =
-            reload(content, &tokens, &before).expect("ok");
-        assert_eq!((rights(&value, SHOP), refusal), (None, None), "{tokens}");
+        let after = reload(content, &tokens, &before);
+        assert_eq!((rights(&after, SHOP), after.faults.len()), (None, 0), "{tokens}");
+        let warnings = after.warnings;
         assert!(
             matches!(&warnings[..], [only] if only.contains("line 2: its token file has only"))
         );
     }
-    assert!(reload(content, "\n", &before).is_err_and(|fault| fault.contains("is empty")));
+    assert!(reload(content, "\n", &before).faults[0].contains("is empty"));
 }
 
 #[test]
 fn a_reload_refuses_lines_that_have_lost_their_application() {
     let shop = format!("application shop\ntoken {SHOP}\nprefix shop/\n");
-    for lines in ["prefix bank/\n", "token the-secret-of-the-bank\nprefix shop/bank/\n"] {
-        let before = parse(format!("{shop}application bank\n{lines}")).expect("valid").value;
-        let after =
-            |content: String| reload(content.as_bytes(), "", &before).expect("valid").refusal;
+    for lines in ["prefix bank/\n", "prefix shop/bank/\ntoken the-secret-of-the-bank\n"] {
+        let before = parse(format!("{shop}application bank\n{lines}")).expect("valid");
+        let after = |content: String| reload(content.as_bytes(), "", &before).faults.pop();
         let message = after(format!("{shop}{lines}")).expect("a fault");
         assert!(message.contains("line 1: shop has taken over lines of bank"), "{message}");
         assert_eq!(after(shop.clone()), None);
@@ -223,17 +246,17 @@ fn an_application_that_is_deleted_whole_may_leave_its_keys_to_the_one_above() {
         ("", "all-keys", "prefix bank/"),
         ("", "prefix bank/\nprefix loan/", "prefix bank/"),
     ] {
-        let before = parse(format!("{shop}application bank\n{token}{keys}")).expect("valid").value;
-        let loaded = reload(format!("{shop}{given}").as_bytes(), "", &before).expect("valid");
-        assert_eq!((loaded.refusal, rights(&loaded.value, "the-secret-of-the-bank")), (None, None));
-        assert!(rights(&loaded.value, SHOP).expect("accepted").allows(b"bank/old/a"), "{given}");
+        let before = parse(format!("{shop}application bank\n{token}{keys}")).expect("valid");
+        let loaded = reload(format!("{shop}{given}").as_bytes(), "", &before);
+        assert_eq!((loaded.faults.len(), rights(&loaded, "the-secret-of-the-bank")), (0, None));
+        assert!(rights(&loaded, SHOP).expect("accepted").allows(b"bank/old/a"), "{given}");
         let [warning] = &loaded.warnings[..] else { panic!("{given}: {:?}", loaded.warnings) };
         let keys = if given == "all-keys" { "`all-keys`" } else { "the prefix on line 4" };
         let words = format!("line 1: shop has gained {keys} from the deleted application bank;");
         assert!(warning.contains(&words), "{warning}");
-        let again = |lines| reload(format!("{shop}{lines}").as_bytes(), "", &loaded.value);
-        assert_eq!(again(given).expect("valid").warnings, loaded.warnings);
-        assert!(again("").expect("valid").warnings.is_empty());
+        let again = |lines| reload(format!("{shop}{lines}").as_bytes(), "", &loaded);
+        assert_eq!(again(given).warnings, loaded.warnings);
+        assert!(again("").warnings.is_empty());
     }
 }
 
@@ -241,10 +264,10 @@ fn an_application_that_is_deleted_whole_may_leave_its_keys_to_the_one_above() {
 fn keys_that_were_shared_or_are_new_are_no_leftovers() {
     let shop = format!("application shop\ntoken {SHOP}\nprefix shop/\n");
     let bank = "application bank\ntoken the-secret-of-the-bank\nprefix bank/\nprefix shop/pay/";
-    let before = parse(format!("{shop}{bank}")).expect("valid").value;
+    let before = parse(format!("{shop}{bank}")).expect("valid");
     for lines in ["", "prefix shop/pay/", "prefix new/", &format!("prefix bank/\n{bank}")] {
-        let loaded = reload(format!("{shop}{lines}").as_bytes(), "", &before).expect("valid");
-        assert_eq!((loaded.refusal, loaded.warnings), (None, Vec::new()), "{lines}");
+        let loaded = reload(format!("{shop}{lines}").as_bytes(), "", &before);
+        assert_eq!((loaded.faults, loaded.warnings), (vec![], vec![]), "{lines}");
     }
 }
 
@@ -252,21 +275,21 @@ fn keys_that_were_shared_or_are_new_are_no_leftovers() {
 fn a_refused_takeover_revokes_deleted_tokens_and_grants_nothing_new() {
     let secret = |name: &str| format!("the-secret-of-the-{name}");
     let of = |name: &str| format!("application {name}\ntoken {}\nprefix {name}/\n", secret(name));
-    let before = parse(["shop", "bank", "mail", "news"].map(of).concat()).expect("valid").value;
+    let before = parse(["shop", "bank", "mail", "news"].map(of).concat()).expect("valid");
     let edited = ["shop", "bank", "mail"].map(of).concat() + "prefix news/\n" + &of("wiki");
     let faulty = edited.replace("application bank\n", "");
-    let mut in_force = before.clone();
+    let mut in_force =
+        reload(["shop", "bank", "mail", "news"].map(of).concat().as_bytes(), "", &before);
     for _ in 0..2 {
-        let loaded = reload(faulty.as_bytes(), "", &in_force).expect("valid");
-        assert!(loaded.refusal.expect("a takeover").contains("lines of bank"));
-        in_force = loaded.value;
+        in_force = reload(faulty.as_bytes(), "", &in_force);
+        assert!(in_force.faults[0].contains("second group"));
         for name in ["shop", "bank", "mail"] {
             assert_eq!(rights(&in_force, &secret(name)), rights(&before, &secret(name)));
         }
         assert_eq!(["news", "wiki"].map(|name| rights(&in_force, &secret(name))), [None, None]);
     }
-    let Loaded { refusal, warnings, .. } = reload(edited.as_bytes(), "", &in_force).expect("valid");
-    assert_eq!(refusal, None);
+    let Roster { faults, warnings, .. } = reload(edited.as_bytes(), "", &in_force);
+    assert!(faults.is_empty(), "{faults:?}");
     assert!(matches!(&warnings[..], [only] if only.contains("mail has gained")), "{warnings:?}");
 }
 
@@ -284,7 +307,7 @@ fn a_file_full_of_applications_is_read_and_reloaded() {
     let names = (0..55_000).map(|number| format!("application {number}\n"));
     assert!(fault(names.clone().collect::<String>()).contains("line 1: 0 has no keys"));
     let content: String = names.take(30_000).map(|line| line + "prefix #a\n").collect();
-    let before = parse(&content).expect("valid").value;
-    let loaded = reload(content.as_bytes(), "", &before).expect("valid");
-    assert_eq!((loaded.value.all.len(), loaded.warnings.len()), (30_000, WARNING_COUNT_MAX));
+    let before = parse(&content).expect("valid");
+    let loaded = reload(content.as_bytes(), "", &before);
+    assert_eq!((loaded.tokens.named.len(), loaded.warnings.len()), (30_000, MESSAGE_COUNT_MAX));
 }

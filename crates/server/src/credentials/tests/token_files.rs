@@ -1,0 +1,238 @@
+//! Bad token files, and tokens with two roles, on a node with every kind of file.
+
+use super::{Occasion, Rig};
+
+const OPEN: &str = "0.0.0.0:2";
+const LOOPBACK: &str = "127.0.0.1:2";
+const RIGHTS: &str = "application shop\ntoken-file shop\nall-keys\noperator carol read carol a/\n";
+const NAMES: [&str; 5] = ["clients", "peers", "operators", "shop", "carol"];
+const NEW: &str = "a-token-that-nobody-had";
+const GUESSABLE: [&str; 5] = [
+    "$(openssl rand -hex 32)",
+    "shop-token-${SECRET}",
+    "/run/secrets/token",
+    "-----BEGIN PRIVATE KEY-----",
+    "// the-old-secret-token",
+];
+
+/// The two tokens in the file `name`.
+fn tokens_of(name: &str) -> [String; 2] {
+    ["first", "leaked"].map(|kind| format!("the-{kind}-secret-of-the-{name}"))
+}
+
+/// Starts with `line` at the top of the file `name`.
+fn start(peer_listen: &str, name: &str, line: &str) -> Result<Rig, String> {
+    let contents = NAMES.map(|name| (name, tokens_of(name).join("\n")));
+    let files = contents.into_iter().chain([("rights", RIGHTS.into())]).map(|(own, content)| {
+        (own, format!("{}\n{content}\n", if own == name { line } else { "" }))
+    });
+    Rig::start_node(&Vec::from_iter(files), peer_listen)
+}
+
+fn admitted(node: &Rig, name: &str) -> [bool; 2] {
+    tokens_of(name).map(|token| node.admits(&token))
+}
+
+#[test]
+fn a_bad_file_that_was_edited_revokes_and_adds_nothing() {
+    for name in NAMES {
+        let [first, leaked] = tokens_of(name);
+        for content in [
+            format!("{first}\n// {leaked}\n{NEW}\n"),
+            format!("{NEW}\n// rotated today\n{first}"),
+            format!("short\r\n'{first}'\r\n"),
+        ] {
+            let mut node = start(OPEN, name, "").expect("valid");
+            for _ in 0..2 {
+                node.replace(name, &content);
+                assert_eq!(admitted(&node, name), [true, false], "{content}");
+                assert!(!node.admits(NEW) && !node.admits(&format!("// {leaked}")), "{content}");
+                assert_eq!(node.faults().lines().count(), 1, "{content}");
+            }
+        }
+    }
+}
+
+#[test]
+fn revoking_the_last_token_admits_nobody_but_a_node_keeps_its_peers() {
+    for (name, marker) in NAMES.into_iter().flat_map(|name| [(name, "# "), (name, "// ")]) {
+        let mut node = start(OPEN, name, "").expect("valid");
+        node.replace(name, tokens_of(name).map(|token| format!("{marker}{token}\n")).concat());
+        assert_eq!(admitted(&node, name), [name == "peers"; 2], "{marker}{name}");
+    }
+
+    let mut server = Rig::start(&[("clients", NEW)], &["--token-file", "clients"]).expect("valid");
+    server.replace("clients", format!("# {NEW}"));
+    let without_token = ticketing_auth::ClientToken::none().prove(b"m");
+    assert!(server.tokens().is_required() && server.tokens().find(b"m", &without_token).is_none());
+}
+
+#[test]
+fn a_file_that_has_gone_wrong_locks_nobody_out_and_lets_nobody_in() {
+    for (name, peer_listen) in NAMES.into_iter().flat_map(|name| [(name, OPEN), (name, LOOPBACK)]) {
+        let [first, leaked] = tokens_of(name);
+        let (cut, page) = (&leaked[..20], r#"{"errors":["permission denied"]}"#);
+        let mut contents = vec![
+            "<html>\n<head><title>502 Bad Gateway</title></head>\n</html>\n".into(),
+            page.into(),
+            format!("{NEW}\n{first}\n{cut}"),
+            format!("{first}\n{}", &leaked[..5]),
+            format!("{first}\n\0\0\0\0"),
+        ];
+        contents.extend((name != "carol").then(String::new));
+        contents.extend((!["carol", "shop"].contains(&name)).then(|| "# managed\n\n".into()));
+
+        for content in contents {
+            let mut node = start(peer_listen, name, "").expect("valid");
+            node.replace(name, &content);
+            assert_eq!(admitted(&node, name), [true; 2], "{name}: {content}");
+            assert!(![NEW, cut, page].iter().any(|token| node.admits(token)), "{name}: {content}");
+            assert_eq!(node.faults().lines().count(), 1, "{name}: {content}");
+        }
+    }
+}
+
+#[test]
+fn a_token_that_begins_another_one_is_not_cut_off() {
+    let files = [("clients", format!("{NEW}-either\n{NEW}"))];
+    let mut server = Rig::start(&files, &["--token-file", "clients"]).expect("valid");
+    server.replace("clients", NEW);
+    assert_eq!((server.admits(&format!("{NEW}-either")), &*server.faults()), (false, ""));
+}
+
+#[test]
+fn the_fault_of_one_file_holds_up_no_other() {
+    for bad in NAMES.into_iter().chain(["rights"]) {
+        let mut node = start(OPEN, "", "").expect("valid");
+        node.write(bad, "a remark");
+        let others = NAMES.into_iter().filter(|name| *name != bad);
+        others.clone().for_each(|name| node.write(name, &tokens_of(name)[0]));
+
+        node.reload();
+        others.for_each(|name| assert_eq!(admitted(&node, name), [true, false], "{bad}: {name}"));
+    }
+}
+
+#[test]
+fn a_mistyped_path_keeps_the_applications_tokens() {
+    let mut node = start(OPEN, "", "").expect("valid");
+    node.replace("rights", RIGHTS.replace("token-file shop", "token-file shpo"));
+    node.reload();
+    assert!(node.faults().contains("line 2: its token file cannot be read"), "{}", node.faults());
+    assert_eq!(admitted(&node, "shop"), [true; 2]);
+}
+
+#[test]
+fn a_missing_file_is_named_by_its_setting() {
+    for (name, setting) in [("clients", ""), ("operators", "OPERATOR_"), ("peers", "PEER_")] {
+        let mut node = start(OPEN, "", "").expect("valid");
+        node.remove(name);
+        let refusal = node.restart().expect_err("it is missing");
+        assert!(refusal.starts_with(&format!("TICKETING_{setting}TOKEN_FILE: ")), "{refusal}");
+        assert!(!refusal.contains(name), "{refusal}");
+    }
+}
+
+#[test]
+fn a_routine_reload_waits_for_the_tokens_and_not_for_the_comments() {
+    for (name, marker) in NAMES.into_iter().flat_map(|name| [(name, "#"), (name, "//")]) {
+        let mut node = start(OPEN, "", "").expect("valid");
+        for (time, is_revoked) in [(15, false), (30, true)] {
+            node.write(name, format!("{marker} rendered at {time}\n{}\n", tokens_of(name)[0]));
+            node.write("rights", format!("{}{RIGHTS}", "# again\n".repeat(time)));
+            node.files.check(Occasion::Routine, 0);
+            assert_eq!(admitted(&node, name), [true, !is_revoked], "{marker} in {name}");
+        }
+    }
+}
+
+#[test]
+fn a_second_role_stops_a_start_and_is_never_in_force() {
+    for (name, other) in NAMES.into_iter().flat_map(|name| NAMES.map(|other| (name, other))) {
+        let [token, _] = tokens_of(other);
+        let quoted = format!("'{token}'");
+        let refusal = start(OPEN, name, &quoted).err().unwrap_or_default();
+        assert_eq!(refusal.contains("can only have one role"), name != other, "{refusal}");
+        assert!(!refusal.contains("secret"), "{refusal}");
+
+        let mut node = start(OPEN, "", "").expect("valid");
+        node.replace(name, format!("{quoted}\n{}\n", tokens_of(name)[0]));
+        let roles =
+            [node.client(&token).is_some(), node.operator(&token).is_some(), node.is_peer(&token)];
+        assert_eq!(roles.iter().filter(|has| **has).count(), 1, "{name}, {other}");
+        assert_eq!(node.admits(&quoted), name == other);
+        assert_eq!(admitted(&node, name), [true, false], "{name}, {other}");
+    }
+}
+
+#[test]
+fn a_token_moves_if_both_files_change_in_either_order() {
+    let [first, moved] = tokens_of("clients");
+    let rights = format!("application bank\ntoken {moved}\nprefix bank/\n{RIGHTS}");
+    for reloads_between in [false, true] {
+        let mut node = start(OPEN, "", "").expect("valid");
+        node.write("rights", &rights);
+        if reloads_between {
+            node.reload();
+            assert!(
+                node.faults().starts_with("TICKETING_RIGHTS_FILE:2: this token is also listed")
+            );
+            assert!(node.client(&moved).is_some_and(|login| login.rights.is_none()));
+        }
+
+        node.replace("clients", &first);
+        let login = node.client(&moved).expect("accepted");
+        assert_eq!((login.application(), &*node.faults()), (Some("bank"), ""));
+    }
+}
+
+#[test]
+fn the_start_and_a_reload_refuse_a_file_with_a_guessable_token() {
+    for name in ["clients", "peers", "operators", "shop"] {
+        for line in GUESSABLE {
+            let refusal = start(OPEN, name, line).err().expect(line);
+            assert!(refusal.contains(&format!("{name}: line 1: ")), "{refusal}");
+            assert!(!refusal.contains(line), "{refusal}");
+
+            let mut node = start(OPEN, name, "").expect("valid");
+            node.replace(name, line);
+            assert!(!node.admits(line) && admitted(&node, name) == [true; 2], "{name}: {line}");
+            assert_eq!(node.faults().lines().count(), 1, "{name}: {line}");
+        }
+    }
+}
+
+#[test]
+fn a_guessable_token_in_the_rights_file_is_refused() {
+    for token in ["secrets/shop.token", "shop-token-${SECRET}", "vault:secret/data/locks#token"] {
+        let lines = format!("application bank\ntoken {token}\nall-keys");
+        let refusal = start(OPEN, "rights", &lines).err().expect(token);
+        assert!(refusal.contains("line 2: the token looks like a p"), "{refusal}");
+
+        let mut node = start(OPEN, "rights", "").expect("valid");
+        node.replace("rights", &lines);
+        assert!(!node.admits(token) && admitted(&node, "shop") == [true; 2], "{token}");
+    }
+}
+
+#[test]
+fn a_named_operator_that_starts_with_a_guessable_token_is_only_disabled() {
+    for line in GUESSABLE {
+        let mut node = start(OPEN, "carol", line).expect(line);
+        node.reload();
+        assert!(!node.admits(line) && admitted(&node, "carol") == [false; 2], "{line}");
+        assert_eq!((admitted(&node, "shop"), &*node.faults()), ([true; 2], ""), "{line}");
+        assert!(node.files.warnings().concat().contains("operator carol is disabled: "), "{line}");
+    }
+}
+
+#[test]
+fn on_loopback_a_guessable_token_only_gets_a_warning() {
+    for name in NAMES {
+        for line in GUESSABLE {
+            let mut node = start(LOOPBACK, name, line).expect(line);
+            node.reload();
+            assert!(node.admits(line) && node.files.warnings().len() == 1, "{name}: {line}");
+        }
+    }
+}
