@@ -24,7 +24,7 @@ from servers import (
 
 LEASE_SECONDS = 250
 FIRST_LINE = "TICKETING_TOKEN_FILE:1"
-THIRD_LINE = "TICKETING_TOKEN_FILE:3"
+FOURTH_LINE = "TICKETING_TOKEN_FILE:4"
 
 PAGE = (REPOSITORY / "docs" / "src" / "rotation.md").read_text()
 CREATE_CA, KEEP_CA = re.findall(r"operating\.py -->\n```sh\n([^`]*)```", PAGE)
@@ -63,7 +63,7 @@ class Node:
         """Write the file of client tokens, and wait until the server has read it."""
         (self.directory / "token").write_text("".join(f"{line}\n" for line in lines))
         self.process.send_signal(signal.SIGHUP)
-        numbers = [number for number, line in enumerate(lines, 1) if not line.startswith("#")]
+        numbers = [number for number, line in enumerate(lines, 1) if line and line[0] != "#"]
         eventually(self.check_places, {f"TICKETING_TOKEN_FILE:{number}" for number in numbers})
 
     def check_places(self, places: set[str]) -> None:
@@ -213,11 +213,11 @@ def main():
         # "Rotate the client token" in docs/src/rotation.md.
         for node in site.nodes:
             node.wait_healthy()
-            node.accept(old, new)
+            node.accept(old, "", new)
         for node in site.nodes:
-            node.accept(new, "# old", old)
+            node.accept(new, "", "# old", old)
         with site.broker(old) as broker, broker.acquire("old", wait=PATIENCE_SECONDS, lease=60):
-            assert site.connections(THIRD_LINE) > 0
+            assert site.connections(FOURTH_LINE) > 0
         with contextlib.ExitStack() as stack:
             # All clients but `missed` trust the next CA, which replaces the first one below.
             missed = stack.enter_context(site.broker(new))
@@ -225,7 +225,7 @@ def main():
             broker = stack.enter_context(site.broker(new))
             ticket = broker.acquire("held", wait=PATIENCE_SECONDS, lease=LEASE_SECONDS)
             assert site.connections(FIRST_LINE) > 0
-            eventually(check_unused, site, THIRD_LINE)
+            eventually(check_unused, site, FOURTH_LINE)
 
             # "If the token has leaked". The thief's ticket is kept, or Python would release it.
             thief = stack.enter_context(site.broker(old))

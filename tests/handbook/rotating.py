@@ -138,15 +138,15 @@ class Site:
         old = self.token(name)
         new = secrets.token_hex()
 
-        self.write(name, [old, new], f"place={place}:2 ")
-        self.write(name, [new, "# old", old], f"place={place}:3 ")
+        self.write(name, [old, "", new], f"place={place}:3 ")
+        self.write(name, [new, "", "# old", old], f"place={place}:4 ")
         self.restart_program(name)
-        self.expect(f"place={place}:3 .*connections=0")
+        self.expect(f"place={place}:4 .*connections=0")
 
         # A client that stays connected with the old token shows when the grace has elapsed.
         with Broker.from_url(self.url.replace("://", f"://{old}@")) as leaked:
             leaked.ready(PATIENCE_SECONDS)
-            self.expect(f"place={place}:3 .*connections=[1-9]")
+            self.expect(f"place={place}:4 .*connections=[1-9]")
             removed_at = time.monotonic()
             self.write(name, [new], f"place={place}:1 ")
             self.expect(f"place={place}:3 ", is_there=False)

@@ -1,10 +1,9 @@
 //! Keys and tokens in settings where they do not belong.
 
-use super::rig::{Server, command, end};
-use crate::support::eventually;
+use super::rig::{command, end};
 use base64::prelude::{BASE64_STANDARD, Engine};
 use std::collections::BTreeMap;
-use std::fs::{self, File};
+use std::fs;
 use tempfile::TempDir;
 use ticketing_test_servers::free_slots;
 
@@ -61,24 +60,6 @@ impl Node {
 
         let ended = end(command);
         ended.output + &ended.errors
-    }
-
-    fn start(&self) -> Server {
-        let lines = self.variables.iter().map(|(name, value)| format!("{name}='{value}'\n"));
-        fs::write(self.path("env"), lines.collect::<String>()).expect("written");
-
-        let log = File::create(self.path("log")).expect("a log");
-        Server::start_service(&["--env-file", &self.path("env")], log)
-    }
-
-    /// Expects a warning from `check`, `status` and the log of the running node.
-    fn expect_warning(&self, words: &str) {
-        let checked = self.run(&["check"], &[]);
-        assert!(checked.contains(words) && checked.contains("would start"), "{checked}");
-
-        let log = || fs::read_to_string(self.path("log")).expect("a log");
-        eventually("the log warns", || log().contains(words));
-        eventually("the status warns", || self.run(&["status"], &[]).contains(words));
     }
 }
 
