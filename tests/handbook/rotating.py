@@ -149,7 +149,7 @@ class Site:
             self.expect(f"place={place}:4 .*connections=[1-9]")
             removed_at = time.monotonic()
             self.write(name, [new], f"place={place}:1 ")
-            self.expect(f"place={place}:3 ", is_there=False)
+            self.expect(f"place={place}:4 ", is_there=False)
             time.sleep(GRACE_SECONDS / 2)
             self.expect("place=removed", is_there=False)
             assert time.monotonic() - removed_at >= GRACE_SECONDS

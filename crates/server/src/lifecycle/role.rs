@@ -256,7 +256,7 @@ async fn serve_alone(
              server's locks; stopping"
         }
         Displaced::ByMount => {
-            "is now on another device, because a disk was mounted or detached; stopping. Mount the \
+            "is now on another device or mount, because a disk was mounted or detached; stopping. Mount the \
              right disk, and start the server again"
         }
     };

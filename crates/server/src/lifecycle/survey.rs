@@ -12,6 +12,8 @@ use crate::storage::grant_file::GrantFile;
 use crate::storage::node_files::Names;
 use crate::storage::single::{Predecessor, RunEnd, StateDir, read_record};
 use std::path::Path;
+use ticketing_engine::cluster::log::old_leases::lease_seconds_for;
+use ticketing_lock_core::limits::LEASE_SECONDS_MAX;
 use ticketing_lock_core::{Instant, Loader};
 
 /// What to do with the locks that the last single server has saved.
@@ -69,9 +71,15 @@ fn own_record(
     let token = own.as_ref().map_or(0, |run| run.persisted.token_ceiling);
     let is_in_log = own.as_ref().is_some_and(|run| run.end == RunEnd::InLog);
     // Without a valid `state` file, a log may be outdated too.
-    if is_in_log && (is_discarded || is_outdated) || token == 0 && Names::single(path).has_marker()
-    {
+    if is_in_log && is_discarded || token == 0 && Names::single(path).has_marker() {
         return without_log(path, token).map(Some);
+    }
+    if is_in_log && is_outdated {
+        // Only a new log can begin with the cluster's tokens, or wait for its leases.
+        let logged = ForeignLocks::of_single_server(path).map(|it| lease_seconds_for(it.time_left));
+        let mut run = Predecessor::crashed(logged.unwrap_or(u8::MAX).min(LEASE_SECONDS_MAX));
+        run.persisted.token_ceiling = without_log(path, token)?.persisted.token_ceiling;
+        return Ok(Some(run));
     }
     Ok(if is_discarded { Some(Predecessor::without_locks(token)) } else { own })
 }

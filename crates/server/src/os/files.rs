@@ -35,6 +35,27 @@ pub(crate) fn is_same(one: &Metadata, other: &Metadata) -> bool {
     (one.dev(), one.ino()) == (other.dev(), other.ino())
 }
 
-pub(crate) fn is_same_device(one: &Metadata, other: &Metadata) -> bool {
-    one.dev() == other.dev()
+/// Whether two open files are on the same device and, on Linux, were reached through the same mount.
+pub(crate) fn is_same_mount(one: &File, other: &File) -> io::Result<bool> {
+    Ok(one.metadata()?.dev() == other.metadata()?.dev() && mount_id(one) == mount_id(other))
+}
+
+/// Tells bind mounts of one device apart, from Linux 5.8 on.
+#[cfg(target_os = "linux")]
+fn mount_id(file: &File) -> Option<u64> {
+    use rustix::fs::{AtFlags, StatxFlags, statx};
+    statx(file, "", AtFlags::EMPTY_PATH, StatxFlags::MNT_ID).ok().map(|found| found.stx_mnt_id)
+}
+
+#[cfg(not(target_os = "linux"))]
+fn mount_id(_: &File) -> Option<u64> {
+    None
+}
+
+/// Opens a directory only to ask where it is. On Linux, that needs no permission to read it.
+pub(crate) fn open_place(path: &Path) -> io::Result<File> {
+    let mut options = File::options();
+    #[cfg(target_os = "linux")]
+    options.custom_flags(libc::O_PATH);
+    options.read(true).open(path)
 }

@@ -5,7 +5,7 @@
 
 use super::checked_file::{create_directory, parent};
 use super::directory::{FILE_NAME_LOCK, StateError};
-use crate::os::files::{is_same, is_same_device};
+use crate::os::files::{is_same, is_same_mount, open_place};
 use std::fs::{self, File, TryLockError};
 use std::io;
 use std::path::Path;
@@ -67,13 +67,14 @@ impl DirectoryLock {
         leads_to(&path.join(FILE_NAME_LOCK), &self.file)
     }
 
-    /// Whether `path`, or the place where it would be created, is on the locked directory's device.
-    pub(super) fn is_on_device(&self, path: &Path) -> io::Result<bool> {
-        match fs::metadata(path) {
+    /// Whether `path`, or the place where it would be created, is on the locked directory's mount.
+    pub(super) fn is_on_mount(&self, path: &Path) -> io::Result<bool> {
+        match open_place(path) {
             Err(error) if error.kind() == io::ErrorKind::NotFound && path.file_name().is_some() => {
-                self.is_on_device(parent(path))
+                let target = fs::read_link(path).unwrap_or_default();
+                self.is_on_mount(&parent(path).join(target))
             }
-            found => Ok(is_same_device(&found?, &self.directory.metadata()?)),
+            found => is_same_mount(&found?, &self.directory),
         }
     }
 }

@@ -159,7 +159,7 @@ fn describe_grant(choice: &StateChoice, is_of_node: bool) -> Option<Remark> {
         format!(
             "TICKETING_STATE_DIR: no record of an earlier run as a single server, but {path} has a \
              cluster node's files; if this is that node, restart it with its cluster settings, and \
-             keep the files"
+             keep the files unless that start tells you to empty the directory"
         )
     } else {
         format!(

@@ -43,8 +43,12 @@ pub(crate) fn is_same(_: &Metadata, _: &Metadata) -> bool {
 }
 
 /// Always `false`, like [`is_same`].
-pub(crate) fn is_same_device(_: &Metadata, _: &Metadata) -> bool {
-    false
+pub(crate) fn is_same_mount(_: &File, _: &File) -> io::Result<bool> {
+    Ok(false)
+}
+
+pub(crate) fn open_place(path: &Path) -> io::Result<File> {
+    File::open(path)
 }
 
 /// Windows has no user ids.

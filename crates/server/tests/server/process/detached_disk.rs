@@ -3,7 +3,7 @@
 
 use super::advice::assert_steps;
 use super::safe_restarts::{Outcome, Site, Storage};
-use crate::support::acquire;
+use crate::support::{acquire, eventually};
 use std::fs;
 use std::os::unix::fs::{MetadataExt, symlink};
 use std::path::Path;
@@ -92,4 +92,17 @@ fn a_record_on_a_disk_that_is_mounted_late_makes_the_next_start_wait() {
         assert_eq!(server.wait().code(), Some(EXIT_REMOVED));
         assert_eq!(site.restart(), Outcome::Waits, "{storage:?}");
     }
+}
+
+#[test]
+fn a_directory_that_is_removed_from_its_disk_does_not_stop_the_server() {
+    let site = Site::new(false, Storage::Plain);
+    let disk = mount_new_disk(&site);
+    let (server, _) = site.start_with_holder();
+
+    server.while_stopped(|| fs::remove_dir_all(&disk).expect("ours"));
+    eventually("it notices", || site.log().contains("cannot write"));
+    fs::create_dir(&disk).expect("ours");
+    server.stop();
+    assert_eq!(site.restart(), Outcome::KeepsTheLock);
 }

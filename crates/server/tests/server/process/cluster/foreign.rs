@@ -350,11 +350,15 @@ fn restored_members_refuse_the_wait_of_init_until_they_begin_again() {
 
 #[test]
 fn a_single_server_continues_above_a_drained_cluster_that_came_after_it() {
-    for is_durable in [false, true] {
+    for (is_durable, is_killed) in [(false, false), (true, false), (true, true)] {
         let home = home();
         let mut single = SetUp::new(&home, 1, is_durable);
         single.start().cluster.ready(0);
-        single.stop();
+        if is_killed {
+            single.kill()
+        } else {
+            single.stop()
+        }
 
         // A node's token covers this record, so it is ahead of the clock, as after `begin-again`.
         let directory = home.path().join("0");
@@ -368,7 +372,7 @@ fn a_single_server_continues_above_a_drained_cluster_that_came_after_it() {
         cluster.stop();
 
         for (name, content) in ["state", "locks"].into_iter().zip(own_record) {
-            std::fs::write(directory.join(name), content.expect("saved")).expect("ours");
+            std::fs::write(directory.join(name), content.unwrap_or_default()).expect("ours");
         }
         assert!(single.start().take("k", 1) > ahead.last_token());
     }
