@@ -237,8 +237,7 @@ func stuck(t *testing.T) (*session, *Broker, net.Conn) {
 	ours, theirs := net.Pipe()
 	s := newSession(broker.router.connections[0], ours, wire.Nonce{})
 	broker.router.connections[0].current.Store(s)
-	broker.workers.Add(1)
-	go func() { defer broker.workers.Done(); s.serve() }()
+	broker.workers.Go(func() { s.serve() })
 	t.Cleanup(func() { ours.Close(); broker.Close() })
 	return s, broker, theirs
 }
@@ -271,8 +270,7 @@ func TestLostConnectionWithdrawsOnlySentRequests(t *testing.T) {
 	t.Cleanup(func() { ours.Close() })
 	second := newSession(broker.router.connections[0], ours, wire.Nonce{})
 	broker.router.connections[0].current.Store(second)
-	broker.workers.Add(1)
-	go func() { defer broker.workers.Done(); second.serve() }()
+	broker.workers.Go(func() { second.serve() })
 	broker.router.announceUsable()
 	for range []int{0, 1} {
 		request, err := wiretest.ReadRequest(theirs)

@@ -44,10 +44,9 @@ func pairs(t testing.TB, broker *Broker, callers, count int) {
 	var left atomic.Int64
 	left.Store(int64(count))
 	var group sync.WaitGroup
-	for caller := 0; caller < callers; caller++ {
-		group.Add(1)
-		go func(key string) {
-			defer group.Done()
+	for caller := range callers {
+		key := "bench-" + strconv.Itoa(caller)
+		group.Go(func() {
 			for left.Add(-1) >= 0 {
 				ticket, err := broker.Acquire(background, key, terms10)
 				if err == nil {
@@ -58,7 +57,7 @@ func pairs(t testing.TB, broker *Broker, callers, count int) {
 					return
 				}
 			}
-		}("bench-" + strconv.Itoa(caller))
+		})
 	}
 	group.Wait()
 }

@@ -50,7 +50,7 @@ func Open(address string, options ...Option) (*Broker, error) {
 	}
 
 	b := newBroker(settings)
-	for i := 0; i < connectionsSingle; i++ {
+	for range connectionsSingle {
 		b.addConnection(settings.addresses[0], wire.Single())
 	}
 
@@ -109,11 +109,7 @@ func (b *Broker) addConnection(address string, identity wire.Identity) {
 
 func (b *Broker) start() {
 	for _, c := range b.router.connections {
-		b.workers.Add(1)
-		go func(c *connection) {
-			defer b.workers.Done()
-			c.run(b.ended)
-		}(c)
+		b.workers.Go(func() { c.run(b.ended) })
 	}
 }
 

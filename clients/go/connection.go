@@ -5,7 +5,7 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
-	"math/rand"
+	"math/rand/v2"
 	"net"
 	"sync/atomic"
 	"time"
@@ -129,7 +129,7 @@ func newBackoff(t *timing) backoff { return backoff{t, t.backoffMin} }
 func (b *backoff) next() time.Duration {
 	length := b.length
 	b.length = min(2*b.length, b.timing.backoffMax)
-	return length/2 + time.Duration(rand.Int63n(int64(length/2)+1))
+	return length/2 + rand.N(length/2+1)
 }
 
 // sessionLasted resets the back-off after a long session.

@@ -30,7 +30,7 @@ func TestBackoff(t *testing.T) {
 
 func TestBackoffIsRandom(t *testing.T) {
 	seen := make(map[time.Duration]bool)
-	for i := 0; i < 100; i++ {
+	for range 100 {
 		b := newBackoff(&timingDefault)
 		seen[b.next()] = true
 	}
@@ -104,7 +104,7 @@ func cluster(t *testing.T, voters int, options ...Option) (*Broker, []*script, [
 	t.Helper()
 	var scripts []*script
 	var addresses []string
-	for slot := 0; slot < voters; slot++ {
+	for slot := range voters {
 		s := listen(t)
 		s.mode, s.slot = 1, byte(slot)
 		scripts, addresses = append(scripts, s), append(addresses, s.address())
@@ -126,7 +126,7 @@ func TestStaysWithOneConnectionWithoutAKnownLeader(t *testing.T) {
 	broker, _, peers := cluster(t, 3)
 	requests := arrivals(peers...)
 	seen := make(map[*peer]int)
-	for i := 0; i < 6; i++ {
+	for range 6 {
 		done := acquire(background, broker, "k", terms10)
 		request := next(t, requests)
 		seen[request.from]++
@@ -149,7 +149,7 @@ func TestFollowsTheLeader(t *testing.T) {
 		request = next(t, requests)
 	}
 	request.from.reply(wire.Reply{Op: wire.Moved, ID: request.ID, Slot: 2})
-	for i := 0; i < 4; i++ {
+	for range 4 {
 		request = next(t, requests)
 		if request.from != peers[2] {
 			t.Fatal("not sent to the leader")

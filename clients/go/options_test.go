@@ -61,7 +61,7 @@ func TestSettings(t *testing.T) {
 }
 
 func TestClusterSettings(t *testing.T) {
-	for count := 0; count < 7; count++ {
+	for count := range 7 {
 		var addresses []string
 		for len(addresses) < count {
 			addresses = append(addresses, "127.0.0.1:1")

@@ -80,12 +80,12 @@ func TestCallsThatWaitForAConnectionKeepTheirOrder(t *testing.T) {
 	const count = 50
 	s := listen(t)
 	broker := open(t, s)
-	for i := int32(0); i < count; i++ {
+	for i := range int32(count) {
 		acquire(background, broker, fmt.Sprint(i), terms10)
 		eventually(t, "the call waits", func() bool { return broker.router.waiting.length.Load() == i+1 })
 	}
 	peer := s.accept()
-	for i := 0; i < count; i++ {
+	for i := range count {
 		if key := peer.read().Keys[0]; key != fmt.Sprint(i) {
 			t.Fatalf("call %s was sent as number %d", key, i)
 		}

@@ -79,7 +79,7 @@ func TestConcurrentReleasesSendOneRequest(t *testing.T) {
 	done.Add(callers)
 	start := make(chan struct{})
 	errs := make(chan error, callers)
-	for caller := 0; caller < callers; caller++ {
+	for range callers {
 		go func() {
 			defer done.Done()
 			ready.Done()
@@ -333,7 +333,7 @@ func TestBackgroundReleaseIsSentBeforeTheNextAcquire(t *testing.T) {
 			_, broker, peers := pair(t)
 			requests := arrivals(peers[:]...)
 			go func() {
-				for i := 0; i < roundCount; i++ {
+				for range roundCount {
 					if ticket, err := broker.Acquire(background, "k", options); err == nil {
 						ticket.Abandon()
 					}

@@ -287,7 +287,7 @@ func leaked() string {
 		stacks = stacks[:runtime.Stack(stacks, true)]
 		var left []string
 		for _, stack := range strings.Split(string(stacks), "\n\n")[1:] {
-			if strings.Contains(stack, reflect.TypeOf(Broker{}).PkgPath()+".(*") {
+			if strings.Contains(stack, reflect.TypeFor[Broker]().PkgPath()+".(*") {
 				left = append(left, stack)
 			}
 		}

@@ -47,7 +47,7 @@ func TestFailedWriteLeavesLaterRequestsUnsent(t *testing.T) {
 			_, _ = theirs.Read(buffer)
 		}()
 		sent := 0
-		for i := 0; i < 3; i++ {
+		for range 3 {
 			if await(t, answers).end == lostSent {
 				sent++
 			}
@@ -66,8 +66,7 @@ func brokenSession(t *testing.T, conn *failingConn) (*session, net.Conn) {
 	conn.Conn = ours
 	s := newSession(broker.router.connections[0], conn, wire.Nonce{})
 	s.countsBytes = true
-	broker.workers.Add(1)
-	go func() { defer broker.workers.Done(); _ = s.serve() }()
+	broker.workers.Go(func() { _ = s.serve() })
 	t.Cleanup(func() { ours.Close(); broker.Close() })
 	if err := theirs.SetDeadline(time.Now().Add(testTimeout)); err != nil {
 		t.Fatal(err)

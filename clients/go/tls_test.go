@@ -101,7 +101,7 @@ func refuses(t *testing.T, server authority, config *tls.Config) error {
 	short := fast
 	short.backoffMin, short.backoffMax = time.Hour, time.Hour
 	broker := open(t, s, withTiming(short), WithTLS(config))
-	for i := 0; i < connectionsSingle; i++ {
+	for range connectionsSingle {
 		conn, err := s.listener.Accept()
 		if err != nil {
 			t.Fatal(err)
@@ -131,8 +131,7 @@ func TestWrongCAIsRefused(t *testing.T) {
 	err := refuses(t, newAuthority(t), trust(t, newAuthority(t)))
 	expectCause(t, err, "is from a CA that this client doesn't trust; check the file that ca= names, "+
 		"and restart this program if that file has changed; also check that the server sends any intermediate certificate (x509: ")
-	var unknown x509.UnknownAuthorityError
-	if !errors.As(err, &unknown) {
+	if _, ok := errors.AsType[x509.UnknownAuthorityError](err); !ok {
 		t.Fatal(err)
 	}
 }
@@ -141,8 +140,7 @@ func TestSystemRootsRefuseAPrivateCA(t *testing.T) {
 	err := refuses(t, newAuthority(t), &tls.Config{})
 	expectCause(t, err, "is from a CA that this client doesn't trust; add the parameter ca=PATH to the URL; "+
 		"also check that the server sends any intermediate certificate (x509: ")
-	var unknown x509.UnknownAuthorityError
-	if !errors.As(err, &unknown) {
+	if _, ok := errors.AsType[x509.UnknownAuthorityError](err); !ok {
 		t.Fatal(err)
 	}
 }
@@ -153,8 +151,7 @@ func TestWrongHostNameIsRefused(t *testing.T) {
 	config.ServerName = "elsewhere.example"
 	err := refuses(t, own, config)
 	expectCause(t, err, "set the TLS server name")
-	var wrong x509.HostnameError
-	if !errors.As(err, &wrong) {
+	if _, ok := errors.AsType[x509.HostnameError](err); !ok {
 		t.Fatal(err)
 	}
 }

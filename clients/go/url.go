@@ -159,7 +159,7 @@ func (s source) parseQuery(query string) (values map[string]string, err error) {
 	}
 
 	values = map[string]string{}
-	for _, pair := range strings.Split(query, "&") {
+	for pair := range strings.SplitSeq(query, "&") {
 		name, value, _ := strings.Cut(pair, "=")
 		switch {
 		case !slices.Contains(urlParameters, name):

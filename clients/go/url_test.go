@@ -133,7 +133,7 @@ func TestSettingsSurviveTheirURLAndFaultsShowNoToken(t *testing.T) {
 	}
 	escape := func(text string) string { return strings.ReplaceAll(url.QueryEscape(text), "+", "%20") }
 	refusedCount := 0
-	for round := 0; round < roundCount; round++ {
+	for range roundCount {
 		want, start := target{source: "URL", tls: tlsOff, tokenFile: pick("", text())}, "ticketing://"
 		if random.Intn(2) == 0 {
 			want.tls, want.ca, want.serverName, start = tlsVerified, pick("", text()), pick("", "n_1-b.", "::1"), "ticketings://"

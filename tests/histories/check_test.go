@@ -29,8 +29,7 @@ func history(t *testing.T, lines ...string) []call {
 func brokenRule(t *testing.T, calls []call, grantCountMax int) string {
 	t.Helper()
 	err := check(slices.Clone(calls), grantCountMax)
-	var found *violation
-	if errors.As(err, &found) {
+	if found, ok := errors.AsType[*violation](err); ok {
 		return found.rule
 	}
 	if err != nil {
@@ -80,7 +79,7 @@ func TestShortHistories(t *testing.T) {
 func TestErrorsAreFoundInEveryPiece(t *testing.T) {
 	const turnCount, grantCountMax = 20, 3
 	var lines []string
-	for turn := 0; turn < turnCount; turn++ {
+	for turn := range turnCount {
 		at, token := 100*turn, 100+10*turn
 		lines = append(lines,
 			fmt.Sprintf("0 %d %d granted a %d 9", at, at+10, token),
@@ -101,7 +100,7 @@ func TestErrorsAreFoundInEveryPiece(t *testing.T) {
 		"a repeated token":       func(c []call) { c[2].token = c[3].token },
 		"a late repeated token":  func(c []call) { c[2].token, c[2].answered = valid[len(valid)-1].token, time.Hour },
 	} {
-		for turn := 0; turn < turnCount-1; turn++ {
+		for turn := range turnCount - 1 {
 			calls := slices.Clone(valid)
 			plant(calls[3*turn:])
 			if brokenRule(t, calls, grantCountMax) == "" {

@@ -35,8 +35,7 @@ func checkFile(path string) error {
 		return err
 	}
 	err = check(calls, pieceGrantCountMax)
-	var found *violation
-	if errors.As(err, &found) {
+	if found, ok := errors.AsType[*violation](err); ok {
 		return errors.Join(err, porcupine.VisualizePath(found.model, found.info, path+".html"))
 	}
 	return err

@@ -1,7 +1,7 @@
 // A separate module keeps gocron out of the client's module.
 module ticketing.example/ticketing-client/gocron
 
-go 1.22
+go 1.27
 
 require (
 	github.com/go-co-op/gocron/v2 v2.23.2

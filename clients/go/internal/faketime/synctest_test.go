@@ -1,9 +1,3 @@
-//go:build go1.25
-
-// Package testing/synctest needs this setting, and it holds for a whole test program. So these tests have
-// a package of their own.
-//go:debug asynctimerchan=0
-
 package faketime
 
 import (

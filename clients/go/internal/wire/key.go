@@ -2,7 +2,7 @@ package wire
 
 import (
 	"fmt"
-	"sort"
+	"slices"
 	"strings"
 	"unicode/utf8"
 )
@@ -21,19 +21,14 @@ func CheckKey(key string) error {
 // KeySet returns the keys of a set in ascending byte order without duplicates. If one key remains,
 // it is sent like a single key. The argument is not changed.
 func KeySet(keys []string) ([]string, error) {
-	sorted := make([]string, len(keys))
-	copy(sorted, keys)
-	sort.Strings(sorted) // Like the protocol, Go compares strings by their bytes.
+	unique := slices.Clone(keys)
+	slices.Sort(unique) // Like the protocol, Go compares strings by their bytes.
+	unique = slices.Compact(unique)
 
-	unique := sorted[:0]
-	for i, key := range sorted {
-		if i > 0 && key == sorted[i-1] {
-			continue
-		}
+	for _, key := range unique {
 		if err := CheckKey(key); err != nil {
 			return nil, err
 		}
-		unique = append(unique, key)
 	}
 
 	if len(unique) < 1 || len(unique) > SetKeyCountMax {

@@ -108,7 +108,7 @@ func TestReplyVectors(t *testing.T) {
 			if got := wiretest.AppendReply(nil, want); !bytes.Equal(got, data) {
 				t.Errorf("%s (%s): encoded %x, want %x", c.ID, c.Note, got, data)
 			}
-			for cut := 0; cut < len(data); cut++ {
+			for cut := range data {
 				if _, size, err := wire.DecodeReply(data[:cut], c.VoterCount); size != 0 || err != nil {
 					t.Errorf("%s (%s): cut at %d gave %d, %v", c.ID, c.Note, cut, size, err)
 				}

@@ -42,8 +42,7 @@ var names = []struct {
 }
 
 func name(err error) string {
-	var rejected *ticketing.RejectedError
-	if errors.As(err, &rejected) {
+	if rejected, ok := errors.AsType[*ticketing.RejectedError](err); ok {
 		return fmt.Sprintf("Rejected %d", rejected.Code)
 	}
 	for _, known := range names {
@@ -364,7 +363,7 @@ func (d *driver) tryAcquire(ctx context.Context, options map[string]string) (*ti
 		return broker.Acquire(ctx, string(key), terms)
 	}
 	var keys []string
-	for _, digits := range strings.Split(options["keys"], ",") {
+	for digits := range strings.SplitSeq(options["keys"], ",") {
 		key, err := bytes(digits)
 		if err != nil {
 			return nil, err
@@ -484,7 +483,7 @@ func (d *driver) pairs(tag string, options map[string]string) {
 func runPairs(broker *ticketing.Broker, prefix string, callers, count int, waits []int64) int {
 	terms := ticketing.AcquireOptions{Wait: 5 * time.Second, Lease: 30 * time.Second}
 	failures := make(chan int)
-	for caller := 0; caller < callers; caller++ {
+	for caller := range callers {
 		key := prefix + strconv.Itoa(caller)
 		if waits != nil {
 			key = prefix + "0"
@@ -508,7 +507,7 @@ func runPairs(broker *ticketing.Broker, prefix string, callers, count int, waits
 		}(caller)
 	}
 	failed := 0
-	for caller := 0; caller < callers; caller++ {
+	for range callers {
 		failed += <-failures
 	}
 	return failed

@@ -52,8 +52,8 @@ func printObject(object types.Object) {
 func printType(name string, named types.Type) {
 	if structure, ok := named.Underlying().(*types.Struct); ok {
 		fmt.Printf("type %s struct\n", name)
-		for i := 0; i < structure.NumFields(); i++ {
-			if field := structure.Field(i); field.Exported() {
+		for field := range structure.Fields() {
+			if field.Exported() {
 				fmt.Printf("type %s field %s %s\n", name, field.Name(), text(field.Type()))
 			}
 		}
@@ -65,8 +65,8 @@ func printType(name string, named types.Type) {
 	}
 	for prefix, receiver := range map[string]types.Type{"": named, "*": types.NewPointer(named)} {
 		methods := types.NewMethodSet(receiver)
-		for i := 0; i < methods.Len(); i++ {
-			if method := methods.At(i); method.Obj().Exported() {
+		for method := range methods.Methods() {
+			if method.Obj().Exported() {
 				fmt.Printf("type %s method (%s%s).%s %s\n", name, prefix, name, method.Obj().Name(), text(method.Type()))
 			}
 		}
