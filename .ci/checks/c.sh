@@ -18,7 +18,7 @@ build() {
 # The tests mostly wait.
 ctest=(ctest --output-on-failure --no-tests=error --parallel 3)
 
-clang-format --style=file --dry-run --Werror src/*.[ch] include/ticketing/*.h driver/*.c tests/*.[ch] benches/*.c
+clang-format-22 --style=file --dry-run --Werror src/*.[ch] include/ticketing/*.h driver/*.c tests/*.[ch] benches/*.c
 build build-asan address,undefined Sanitized tests/all
 ../scripts/clang-tidy.sh build-asan
 "${ctest[@]}" --test-dir build-asan

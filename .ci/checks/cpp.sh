@@ -11,7 +11,7 @@ sanitizers=address,undefined
 # Also for the projects that the tests build.
 export CMAKE_GENERATOR=Ninja
 
-clang-format --style=file --dry-run --Werror include/ticketing/*.hpp driver/*.cpp tests/*.cpp
+clang-format-22 --style=file --dry-run --Werror include/ticketing/*.hpp driver/*.cpp tests/*.cpp
 # Optimising the tests would take longer than running them.
 cmake -S . -B build-asan -DTICKETING_CPP_TESTS=ON -DTICKETING_SANITIZE="$sanitizers" -DCMAKE_BUILD_TYPE=None \
   -DCMAKE_EXPORT_COMPILE_COMMANDS=ON >/dev/null

@@ -13,8 +13,8 @@ go vet .
 go test -count=1 .
 
 cd ../power-cut
-clang-format --style=file:../../clients/c/.clang-format --dry-run --Werror power_cut.c
-clang-tidy --quiet --warnings-as-errors='*' power_cut.c \
+clang-format-22 --style=file:../../clients/c/.clang-format --dry-run --Werror power_cut.c
+clang-tidy-22 --quiet --warnings-as-errors='*' power_cut.c \
   --checks='bugprone-*,-bugprone-easily-swappable-parameters,-*.DeprecatedOrUnsafeBufferHandling' --
 "$tools/histories/bin/ruff" check --no-cache --select B,E,F,I,N,PERF,RET,SIM,UP,W --line-length 120
 "$tools/histories/bin/ruff" format --no-cache --check --line-length 120

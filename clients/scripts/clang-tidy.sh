@@ -6,4 +6,4 @@ build="${1:?usage: clang-tidy.sh BUILD}"
 scripts="$(dirname "$0")"
 
 "$scripts/new-files.sh" '*.c' '*.h' '*.cpp' '*.hpp' | xargs --no-run-if-empty --delimiter='\n' --verbose \
-  clang-tidy --quiet -p "$build" --config-file="$scripts/../.clang-tidy" --extra-arg=-Wno-error
+  clang-tidy-22 --quiet -p "$build" --config-file="$scripts/../.clang-tidy" --extra-arg=-Wno-error

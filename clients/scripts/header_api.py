@@ -12,7 +12,7 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
-CLANG = "clang-14"
+CLANG = "clang-22"
 # Only the library allocates these C structs, so they may gain fields at their ends.
 GROWING_STRUCTS = ("ticketing_event",)
 FUNCTIONS = (
@@ -39,6 +39,7 @@ class Header:
         self.text = Path(path).read_bytes()
         self.is_c = path.endswith(".h")
         self.command = [CLANG, "-x", "c" if self.is_c else "c++", *arguments, path]
+        self.types: dict[str, str] = {}
 
     def clang(self, *arguments: str) -> str:
         """Returns what clang prints about the header."""
@@ -61,11 +62,18 @@ class Header:
         begin, end = (at.get("expansionLoc", at) for at in node["range"].values())
         return " ".join(self.text[begin["offset"] : end["offset"] + end["tokLen"]].decode().split())
 
+    def qualified(self, node: Node) -> str:
+        """Returns a node's type, with the full names of our types outside template arguments."""
+        written = node["type"]["qualType"]
+        return re.sub(r"<.*?>|[\w:]+", lambda word: self.types.get(word[0], word[0]), written)
+
     def declaration(self, node: Node, scope: str) -> Iterator[str]:
         """Yields the entries of a declaration, and of all that it contains."""
         kind, name = node["kind"], scope + node.get("name", "")
         if node.get("isImplicit") or kind in NOT_API or kind.endswith("Attr"):
             return
+        if kind in ("CXXRecordDecl", "EnumDecl", "TypeAliasDecl"):
+            self.types[node["name"]] = name
         if kind == "NamespaceDecl":
             for child in node["inner"]:
                 yield from self.declaration(child, f"{name}::")
@@ -91,7 +99,7 @@ class Header:
         marks = [mark for mark in ("virtual", "pure", "explicitlyDeleted") if node.get(mark)]
         marks += [node["storageClass"]] if "storageClass" in node else []
         marks += ["explicit"] if self.source(node).startswith("explicit ") else []
-        signature = " ".join([f"{name}:", *marks, node["type"]["qualType"]])
+        signature = " ".join([f"{name}:", *marks, self.qualified(node)])
         yield signature
         for index, parameter in enumerate(children(node, "ParmVarDecl")):
             if "init" in parameter:
@@ -101,7 +109,7 @@ class Header:
         """Yields a struct or class with its bases and its members that are not private."""
         yield f"{name}: {node['tagUsed']}" + (" final" if children(node, "FinalAttr") else "")
         for base in node.get("bases", []):
-            yield f"{name}: derives {base['access']} from {base['type']['qualType']}"
+            yield f"{name}: derives {base['access']} from {self.qualified(base)}"
         access = "private" if node["tagUsed"] == "class" else "public"
         field_count = 0
         for child in node.get("inner", []):

@@ -29,7 +29,7 @@ case "$1 $2" in
     hiredis_source 3.5.0 # It has hiredis 1.5.0.
     cc -O2 -Wall -Wextra -Werror -pthread -isystem "$hiredis" -o peer peer.c "$hiredis"/*.o -lssl -lcrypto
     ;;
-  "lint c") clang-format --style="file:$clients/c/.clang-format" --dry-run --Werror peer.c ;;
+  "lint c") clang-format-22 --style="file:$clients/c/.clang-format" --dry-run --Werror peer.c ;;
   "run c" | "run go") exec ./peer "${@:3}" ;;
 
   "build go") go build -o peer . ;;

@@ -138,7 +138,7 @@ try_gocron() {
 # fetch_content CLIENT LANGUAGE FILE
 fetch_content() {
   program "$1" "$3"
-  printf '%s\n' 'cmake_minimum_required(VERSION 3.18)' "project(example $2)" "add_executable(example $3)" >CMakeLists.txt
+  printf '%s\n' 'cmake_minimum_required(VERSION 4.4)' "project(example $2)" "add_executable(example $3)" >CMakeLists.txt
   shown "$1" cmake >>CMakeLists.txt
   cmake -S . -B build -DCMAKE_BUILD_TYPE=Debug
   cmake --build build

@@ -25,7 +25,7 @@ COMMANDS = {
         r"cc -Wall -Wextra -Werror \1 $(pkg-config --cflags --libs ticketing) && ./a.out "
     ),
     r'"\$CLIENT/scripts/example\.sh" (\S+\.cpp) ': (
-        r"c++ -std=c++17 -Wall -Wextra -Werror \1 $EXAMPLE_FLAGS && ./a.out "
+        r"c++ -std=c++23 -Wall -Wextra -Werror \1 $EXAMPLE_FLAGS && ./a.out "
     ),
     r'"\$CLIENT/scripts/example\.sh" (\S+\.cs) ': r'"$CLIENT/scripts/run-program.sh" \1 ',
 }

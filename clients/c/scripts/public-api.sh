@@ -6,7 +6,7 @@ cmake -S . -B build-shared -G Ninja -DBUILD_SHARED_LIBS=ON -DCMAKE_BUILD_TYPE=No
 ninja -C build-shared --quiet
 
 cat include/ticketing/{ticketing,testing}.h >build-shared/api.h
-declared="$(../scripts/header_api.py build-shared/api.h -std=c11 -Iinclude)"
+declared="$(../scripts/header_api.py build-shared/api.h -std=c23 -Iinclude)"
 exported="$(nm --dynamic --defined-only build-shared/libticketing.so | awk '{ print $3 ": exported" }')"
 soname="$(objdump --private-headers build-shared/libticketing.so | awk '$1 == "SONAME" { print $1, $2 }')"
 printf '%s\n' "$declared" "$exported" "$soname" |

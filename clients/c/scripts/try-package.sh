@@ -14,7 +14,7 @@ cc -Wall -Wextra -Werror example.c -o by-pkg-config $(pkg-config --cflags --libs
 ./by-pkg-config
 
 cat >CMakeLists.txt <<'CMAKE'
-cmake_minimum_required(VERSION 3.16)
+cmake_minimum_required(VERSION 4.4)
 project(example C)
 find_package(ticketing REQUIRED)
 add_executable(example example.c)

@@ -110,8 +110,8 @@ static size_t write_part(char *target, size_t size_max, const char *part) {
     return at;
 }
 
-_Static_assert(CLIENT_NAME_HOST_SIZE_BYTES_MAX + sizeof "/-9223372036854775808/" <= CLIENT_NAME_SIZE_BYTES_MAX,
-               "every process id fits behind the host");
+static_assert(CLIENT_NAME_HOST_SIZE_BYTES_MAX + sizeof "/-9223372036854775808/" <= CLIENT_NAME_SIZE_BYTES_MAX,
+              "every process id fits behind the host");
 
 void client_name_default(char name[CLIENT_NAME_SIZE_BYTES_MAX + 1], const char *host, long process_id,
                          const char *path) {

@@ -8,9 +8,9 @@
 /* The length of the tokens that `cluster new` and `openssl rand -hex 32` generate. */
 #define TOKEN_HEX_DIGIT_COUNT 64
 #define CHARACTER_SIZE_BYTES_MAX 4
-/* Unicode's white space, apart from the line feed. C has no \u escape for U+0085, so that one is given as bytes. */
+/* Unicode's white space, apart from the line feed. */
 #define SPACES                                                                                                         \
-    u8" \t\v\f\r\xc2\x85\u00a0\u1680\u2000\u2001\u2002\u2003\u2004\u2005\u2006\u2007\u2008\u2009\u200a"                \
+    u8" \t\v\f\r\u0085\u00a0\u1680\u2000\u2001\u2002\u2003\u2004\u2005\u2006\u2007\u2008\u2009\u200a"                  \
     u8"\u2028\u2029\u202f\u205f\u3000"
 #define AROUND_TOKEN SPACES u8"\"'\ufeff"
 
@@ -18,7 +18,7 @@
 static const char *const PEM_MARKS[] = {"-----BEGIN", "LS0tLS1CRUdJT", "0tLS0tQkVHSU", "tLS0tLUJFR0lO"};
 
 /* Skips the characters at the start of `text` that occur in `set`. Both strings are UTF-8. */
-static const char *skip_any(const char *text, const char *set) {
+static const char *skip_any(const char *text, const void *set) {
     while (*text != 0) {
         size_t size = keys_utf8_sequence((const uint8_t *)text, strnlen(text, CHARACTER_SIZE_BYTES_MAX));
         if (size == 0 || memmem(set, strlen(set), text, size) == NULL) {

@@ -13,4 +13,4 @@ cat >"$header" <<'C'
 #pragma GCC poison pthread_cancel pthread_setcancelstate pthread_setcanceltype pthread_testcancel
 C
 grep --files-with-matches --ignore-case 'thread_[a-z_]*cancel' src/*.[ch] |
-  xargs cc -std=c11 -fsyntax-only -Wall -Wextra -Werror -D_GNU_SOURCE -D__ANDROID__ -Iinclude -include "$header"
+  xargs cc -std=c23 -fsyntax-only -Wall -Wextra -Werror -D_GNU_SOURCE -D__ANDROID__ -Iinclude -include "$header"

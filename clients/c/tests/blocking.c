@@ -26,7 +26,7 @@ typedef struct caller {
     int wake_count;
 } caller;
 
-static _Thread_local caller *this_caller;
+static thread_local caller *this_caller;
 
 /* What happens to a caller on the way back from a system call, or NULL. */
 static void (*interruption)(void);

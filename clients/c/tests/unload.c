@@ -14,7 +14,7 @@ static void *use_and_unload(void *path) {
     if (plug_in == NULL) {
         return "the plug-in cannot be loaded";
     }
-    ticketing_status (*lock_once)(void) = (ticketing_status(*)(void))dlsym(plug_in, "lock_once");
+    ticketing_status (*lock_once)(void) = (ticketing_status (*)(void))dlsym(plug_in, "lock_once");
     if (lock_once() != TICKETING_OK) {
         return "the plug-in got no lock";
     }

@@ -8,7 +8,7 @@ work="$client/build-example"
 mkdir -p "$work"
 cp "$source_file" "$work/example.cpp"
 cat >"$work/CMakeLists.txt" <<C
-cmake_minimum_required(VERSION 3.16)
+cmake_minimum_required(VERSION 4.4)
 project(example C CXX)
 add_subdirectory("$client" ticketing)
 add_executable(example example.cpp)

@@ -11,7 +11,7 @@ for package in c cpp; do
 done
 
 cat >CMakeLists.txt <<'CMAKE'
-cmake_minimum_required(VERSION 3.16)
+cmake_minimum_required(VERSION 4.4)
 project(example CXX)
 find_package(ticketing-cpp REQUIRED)
 add_executable(example example.cpp)

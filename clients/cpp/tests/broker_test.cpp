@@ -320,13 +320,11 @@ void wait_for_lease_end(ticketing::Ticket &ticket) {
 TEST_F(BrokerTest, TheEndOfTheLeaseReachesTheProgram) {
     EXPECT_THROW(broker_.with_lock("k", short_lease, wait_for_lease_end), ticketing::LeaseEnded);
     EXPECT_EQ(broker_.with_lock("k", times, [](ticketing::Ticket &) { return 7; }), 7);
-#ifdef __cpp_lib_jthread
     ticketing::Ticket ticket = broker_.acquire("k", short_lease);
     std::promise<void> stopped;
     const std::stop_callback on_stop(ticket.lease_token(), [&] { stopped.set_value(); });
     stopped.get_future().wait();
     EXPECT_THROW(ticket.check_lease(), ticketing::LeaseEnded);
-#endif
 }
 
 TEST_F(BrokerTest, WorkMayReleaseItsLockBeforeTheLeaseEnds) {

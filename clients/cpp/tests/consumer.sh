@@ -36,7 +36,7 @@ C
 try() {
   rm -rf "$work/project"
   mkdir "$work/project"
-  { echo 'cmake_minimum_required(VERSION 3.16)'; echo 'project(consumer C CXX)'; printf '%s\n' "$@"
+  { echo 'cmake_minimum_required(VERSION 4.4)'; echo 'project(consumer C CXX)'; printf '%s\n' "$@"
     echo 'add_executable(consumer ../main.cpp ../part.c)'
     echo 'target_link_libraries(consumer ticketing::ticketing ticketing::cpp)'; } >"$work/project/CMakeLists.txt"
   cmake -S "$work/project" -B "$work/project/build" -DCMAKE_PREFIX_PATH="$work/installed" >/dev/null
@@ -51,7 +51,7 @@ try "add_subdirectory(\"$clients/cpp\" cpp)" "add_subdirectory(\"$clients/c\" c)
 # An enclosing project decides on shared libraries and on the build type, even after it has added the clients.
 mkdir "$work/parent"
 cat >"$work/parent/CMakeLists.txt" <<CMAKE
-cmake_minimum_required(VERSION 3.16)
+cmake_minimum_required(VERSION 4.4)
 project(parent C CXX)
 add_subdirectory("$clients/cpp" cpp)
 option(BUILD_SHARED_LIBS "" ON)
@@ -67,7 +67,7 @@ cmake -S "$work/parent" -B "$work/parent/build" -DCMAKE_BUILD_TYPE= >/dev/null
 
 # The library is optimised in a project without a build type, unless that project chooses a level.
 cat >"$work/parent/CMakeLists.txt" <<CMAKE
-cmake_minimum_required(VERSION 3.16)
+cmake_minimum_required(VERSION 4.4)
 project(parent C CXX)
 add_compile_options(\${OPTIONS})
 add_definitions(\${DEFINITIONS})
@@ -94,7 +94,7 @@ cat >"$work/dropped.cpp" <<'C'
 
 void work(ticketing::Broker& broker) { broker.acquire("order-1234", {}); }
 C
-"${CXX:-c++}" -std=c++17 -fsyntax-only -I "$work/installed/include" "$work/dropped.cpp" 2>&1 | grep -q nodiscard
+"${CXX:-c++}" -std=c++23 -fsyntax-only -I "$work/installed/include" "$work/dropped.cpp" 2>&1 | grep -q nodiscard
 
 # An older C library lacks functions that the header calls. Both the source archive and the installed package refuse it.
 cat >"$(find "$work/installed" -name ticketing-config-version.cmake)" <<'CMAKE'
@@ -106,7 +106,7 @@ CMAKE
 mkdir "$work/archive"
 cp -R "$clients"/cpp/{CMakeLists.txt,cmake,include} "$work/archive"
 for command in 'add_subdirectory(../archive archive)' 'find_package(ticketing-cpp REQUIRED)'; do
-  printf '%s\n' 'cmake_minimum_required(VERSION 3.16)' 'project(consumer C CXX)' "$command" >"$work/project/CMakeLists.txt"
+  printf '%s\n' 'cmake_minimum_required(VERSION 4.4)' 'project(consumer C CXX)' "$command" >"$work/project/CMakeLists.txt"
   cmake "$work/project/build" -DCMAKE_FIND_ROOT_PATH="$work/installed" -DCMAKE_FIND_ROOT_PATH_MODE_PACKAGE=ONLY 2>&1 |
     grep 'version: 0\.1\.2' >/dev/null || { echo "$command accepts the C library 0.1.2" >&2; exit 1; }
 done
