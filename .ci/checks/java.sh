@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Builds, lints and tests the Java client, its Kotlin module and its adapters, warnings denied. Checks their public API,
-# and runs the last release's examples. With `--thorough`, the oldest Kotlin compiler builds the tests of that module too.
+# and runs the last release's examples.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 .ci/install/java.sh
@@ -16,9 +16,7 @@ client="$copy/clients/java"
 # Maven, the compilers and the tests end before the JVM's optimising compiler has paid for itself.
 export JAVA_TOOL_OPTIONS="-XX:TieredStopAtLevel=1 -XX:+UseSerialGC ${JAVA_TOOL_OPTIONS:-}"
 export CONFORMANCE_SERVER="${CONFORMANCE_SERVER:-$PROGRAMS/ticketing-server}" PATH="$PROGRAMS:$PATH"
-modules=(--projects '!kotlin-oldest')
-[ "${1:-}" != --thorough ] || modules=()
-mvn --batch-mode --no-transfer-progress --file "$client" "${modules[@]}" -DfailIfNoTests=true verify
+mvn --batch-mode --no-transfer-progress --file "$client" -DfailIfNoTests=true verify
 export IS_BUILT=1
 "$client/scripts/public-api.sh"
 tests/compatibility/released_examples.py "$client" clients/java/README.md

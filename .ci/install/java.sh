@@ -1,12 +1,10 @@
 #!/usr/bin/env bash
-# Maven with the plugins and libraries of the Java client, Checkstyle and ktlint.
+# The plugins and libraries of the Java client, Checkstyle and ktlint.
 set -euo pipefail
 . "$(dirname "$0")/../lib/install.sh"
 cd "$(dirname "$0")/../../clients/java"
 
 debian openssl
-program javac openjdk-17-jdk-headless
-program mvn maven
 program python3 python3
 
 tools="$CI_TOOLS/java"

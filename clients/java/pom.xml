@@ -27,14 +27,12 @@
     <module>spring-integration</module>
   </modules>
   <properties>
-    <maven.compiler.release>17</maven.compiler.release>
+    <maven.compiler.release>25</maven.compiler.release>
     <project.build.sourceEncoding>UTF-8</project.build.sourceEncoding>
     <junit.version>6.1.3</junit.version>
-    <!-- The oldest compiler that can use the Kotlin module, and the standard library that comes with it. -->
-    <kotlin.oldest.version>2.2.0</kotlin.oldest.version>
-    <coroutines.version>1.10.2</coroutines.version>
+    <coroutines.version>1.11.0</coroutines.version>
     <kotlin.compiler.daemon>false</kotlin.compiler.daemon>
-    <kotlin.compiler.jvmTarget>17</kotlin.compiler.jvmTarget>
+    <kotlin.compiler.jvmTarget>25</kotlin.compiler.jvmTarget>
   </properties>
   <build>
     <resources>
@@ -57,8 +55,8 @@
     </resources>
     <pluginManagement>
       <plugins>
-        <plugin><artifactId>maven-clean-plugin</artifactId><version>3.4.0</version></plugin>
-        <plugin><artifactId>maven-resources-plugin</artifactId><version>3.3.1</version></plugin>
+        <plugin><artifactId>maven-clean-plugin</artifactId><version>3.5.0</version></plugin>
+        <plugin><artifactId>maven-resources-plugin</artifactId><version>3.5.0</version></plugin>
         <plugin>
           <artifactId>maven-compiler-plugin</artifactId>
           <version>3.16.0</version>
@@ -71,11 +69,19 @@
           </configuration>
         </plugin>
         <plugin><artifactId>maven-surefire-plugin</artifactId><version>3.6.1</version></plugin>
-        <plugin><artifactId>maven-jar-plugin</artifactId><version>3.4.2</version></plugin>
-        <plugin><artifactId>maven-install-plugin</artifactId><version>3.1.4</version></plugin>
-        <plugin><artifactId>maven-deploy-plugin</artifactId><version>3.1.4</version></plugin>
+        <plugin><artifactId>maven-jar-plugin</artifactId><version>3.5.1</version></plugin>
+        <plugin><artifactId>maven-install-plugin</artifactId><version>3.2.0</version></plugin>
+        <plugin><artifactId>maven-deploy-plugin</artifactId><version>3.2.0</version></plugin>
       </plugins>
     </pluginManagement>
+    <plugins>
+      <plugin>
+        <artifactId>maven-enforcer-plugin</artifactId>
+        <version>3.7.0</version>
+        <configuration><rules><requireMavenVersion><version>3.10</version></requireMavenVersion></rules></configuration>
+        <executions><execution><goals><goal>enforce</goal></goals></execution></executions>
+      </plugin>
+    </plugins>
   </build>
   <profiles>
     <profile>
@@ -83,7 +89,6 @@
       <id>integrations</id>
       <activation><activeByDefault>true</activeByDefault></activation>
       <modules>
-        <module>kotlin-oldest</module>
         <module>spring-boot</module>
       </modules>
     </profile>
@@ -94,7 +99,7 @@
         <plugins>
           <plugin>
             <artifactId>maven-source-plugin</artifactId>
-            <version>3.3.1</version>
+            <version>3.4.0</version>
             <executions>
               <execution><id>sources</id><goals><goal>jar-no-fork</goal></goals></execution>
             </executions>

@@ -11,8 +11,6 @@
   <description>Coroutine extensions of the Ticketing client</description>
   <properties>
     <kotlin.version>2.4.21</kotlin.version>
-    <kotlin.compiler.languageVersion>2.2</kotlin.compiler.languageVersion>
-    <kotlin.compiler.apiVersion>2.2</kotlin.compiler.apiVersion>
   </properties>
   <dependencies>
     <dependency>
@@ -23,7 +21,7 @@
     <dependency>
       <groupId>org.jetbrains.kotlin</groupId>
       <artifactId>kotlin-stdlib</artifactId>
-      <version>${kotlin.oldest.version}</version>
+      <version>${kotlin.version}</version>
     </dependency>
     <dependency>
       <groupId>org.jetbrains.kotlinx</groupId>

@@ -8,17 +8,16 @@
   <packaging>pom</packaging>
   <dependencies>
     <dependency>
-      <!-- Later versions need Java 21. -->
       <groupId>com.puppycrawl.tools</groupId>
       <artifactId>checkstyle</artifactId>
-      <version>12.3.1</version>
+      <version>14.4.0</version>
     </dependency>
   </dependencies>
   <build>
     <plugins>
       <plugin>
         <artifactId>maven-dependency-plugin</artifactId>
-        <version>3.8.1</version>
+        <version>3.11.0</version>
         <executions>
           <execution>
             <id>checkstyle</id>

@@ -13,7 +13,7 @@ jars=$(find "${MAVEN_REPOSITORY:-$HOME/.m2/repository}/org/jetbrains" ! -name "k
 classes="$client/client/target/classes:$client/kotlin/target/classes"
 work="$(mktemp -d)"
 trap 'rm -rf "$work"' EXIT
-java -XX:TieredStopAtLevel=1 -XX:+UseSerialGC -cp "$jars" org.jetbrains.kotlin.cli.jvm.K2JVMCompiler -no-stdlib -no-reflect -jvm-target 17 \
+java -XX:TieredStopAtLevel=1 -XX:+UseSerialGC -cp "$jars" org.jetbrains.kotlin.cli.jvm.K2JVMCompiler -no-stdlib -no-reflect -jvm-target 25 \
   -cp "$jars$classes" -d "$work" "$source_file"
 name="$(basename "$source_file" .kt)"
 java -cp "$work:$jars$classes" "${name}Kt"

@@ -48,8 +48,7 @@ cat >"$trial/pom.xml" <<XML
   <artifactId>example</artifactId>
   <version>1</version>
   <properties>
-    <maven.compiler.source>17</maven.compiler.source>
-    <maven.compiler.target>17</maven.compiler.target>
+    <maven.compiler.release>25</maven.compiler.release>
     <project.build.sourceEncoding>UTF-8</project.build.sourceEncoding>
   </properties>
   ${url:+<repositories><repository><id>packages</id><url>$url</url></repository></repositories>}
@@ -58,5 +57,5 @@ cat >"$trial/pom.xml" <<XML
 </project>
 XML
 mvn --quiet --batch-mode --no-transfer-progress -Dstyle.color=never -f "$trial" compile \
-  org.apache.maven.plugins:maven-dependency-plugin:3.8.1:build-classpath -Dmdep.outputFile="$PWD/$trial/classpath" >&2
+  org.apache.maven.plugins:maven-dependency-plugin:3.11.0:build-classpath -Dmdep.outputFile="$PWD/$trial/classpath" >&2
 "$server" dev --long-holds -- java -cp "$trial/target/classes:$(cat "$trial/classpath")" Main | grep 'fencing token [1-9]'

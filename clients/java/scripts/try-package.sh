@@ -19,8 +19,7 @@ project() {
   <artifactId>example</artifactId>
   <version>1</version>
   <properties>
-    <maven.compiler.source>17</maven.compiler.source>
-    <maven.compiler.target>17</maven.compiler.target>
+    <maven.compiler.release>25</maven.compiler.release>
     <project.build.sourceEncoding>UTF-8</project.build.sourceEncoding>
   </properties>
   <repositories>
@@ -37,7 +36,7 @@ XML
 # run FOLDER CLASS: compiles the project and runs the class with its dependencies.
 run() {
   mvn --quiet --batch-mode --no-transfer-progress -Dstyle.color=never -Dmaven.repo.local="$work/cache" -f "$1" compile \
-    org.apache.maven.plugins:maven-dependency-plugin:3.8.1:build-classpath -Dmdep.outputFile="$work/classpath" >&2
+    org.apache.maven.plugins:maven-dependency-plugin:3.11.0:build-classpath -Dmdep.outputFile="$work/classpath" >&2
   java -cp "$1/target/classes:$(cat classpath)" "$2"
 }
 

@@ -111,7 +111,6 @@ const PLACES: &[(&str, &[&str])] = &[
     ("clients/java/client/pom.xml", PARENT),
     ("clients/java/junit/pom.xml", PARENT),
     ("clients/java/kotlin/pom.xml", PARENT),
-    ("clients/java/kotlin-oldest/pom.xml", PARENT),
     ("clients/java/shedlock/README.md", DEPENDENCY),
     ("clients/java/shedlock/pom.xml", PARENT),
     ("clients/java/spring-boot/pom.xml", PARENT),

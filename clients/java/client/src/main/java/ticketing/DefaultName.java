@@ -56,7 +56,7 @@ final class DefaultName {
         try {
             String part = source.get();
             return part == null || part.isEmpty() ? "-" : part;
-        } catch (SecurityException | UnsupportedOperationException unavailable) {
+        } catch (UnsupportedOperationException unavailable) {
             return "-";
         }
     }

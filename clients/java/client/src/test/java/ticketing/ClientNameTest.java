@@ -79,7 +79,7 @@ class ClientNameTest {
     @Test
     void anUnknownPartOfTheDefaultIsADash() {
         assertEquals("-/-/-", DefaultName.of(() -> null, () -> "", () -> {
-            throw new SecurityException();
+            throw new UnsupportedOperationException();
         }));
     }
 

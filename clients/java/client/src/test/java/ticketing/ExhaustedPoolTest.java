@@ -22,7 +22,8 @@ class ExhaustedPoolTest {
         ForkJoinPool pool = ForkJoinPool.commonPool();
         CountDownLatch taken = new CountDownLatch(pool.getParallelism());
         Semaphore over = new Semaphore(0);
-        try (RealServer server = RealServer.withLongHolds()) {
+        RealServer server = RealServer.withLongHolds();
+        try {
             for (int thread = 0; thread < pool.getParallelism(); thread++) {
                 pool.execute(() -> {
                     taken.countDown();
@@ -39,6 +40,7 @@ class ExhaustedPoolTest {
             assertEquals(ReleaseOutcome.NOT_HELD, ticket.release());
         } finally {
             over.release(pool.getParallelism());
+            server.close(); // Process.onExit needs the common pool.
         }
     }
 }

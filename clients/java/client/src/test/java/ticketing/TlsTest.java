@@ -140,7 +140,7 @@ class TlsTest {
     @ParameterizedTest
     @ValueSource(strings = {"TLSv1.2", "TLSv1.3"})
     void anotherAuthorityIsRefused(String version) throws Exception {
-        String ending = "; also check that the server sends any intermediate certificate (PKIX";
+        String ending = "; also check that the server sends any intermediate certificate ((certificate_unknown) PKIX";
 
         assertRemedy(
                 UNKNOWN_CA + "check the file that ca= names, and restart this program if that file has changed"

@@ -32,7 +32,7 @@ import org.springframework.web.servlet.function.RouterFunctions;
 import org.springframework.web.servlet.function.ServerResponse;
 import ticketing.ScriptedServer.Received;
 
-/** A web application whose requests take locks, in virtual threads where Java has them. */
+/** A web application whose requests take locks in virtual threads. */
 @Timeout(60)
 class SpringBootTest {
     /** More than the processors that any test machine has. */
@@ -97,9 +97,8 @@ class SpringBootTest {
                     "--locks=" + server.address())) {
                 broker = application.getBean(Broker.class);
                 String port = application.getEnvironment().getProperty("local.server.port");
-                boolean virtual = Runtime.version().feature() >= 21;
                 for (String answer : request(URI.create("http://127.0.0.1:" + port + "/order"))) {
-                    assertTrue(answer.startsWith("[order] in " + (virtual ? "VirtualThread" : "Thread")), answer);
+                    assertTrue(answer.startsWith("[order] in VirtualThread"), answer);
                 }
                 MeterRegistry meters = application.getBean(MeterRegistry.class);
                 ScriptedServer.until(() -> meters.timer("lock.hold").count() == REQUEST_COUNT, "the metrics");

@@ -5,7 +5,6 @@ import java.util.function.Supplier;
 import ticketing.AcquireOptions;
 import ticketing.Broker;
 import ticketing.Ticket;
-import ticketing.TicketingException;
 
 /**
  * Lets the adapters wait for their turn when a broker has reached its limit of pending calls. This is not part of the
@@ -33,7 +32,7 @@ public final class Turns {
      * @param isUrgent lets the call use the reserved part of the broker's pending limit. Set it if the call's wait is
      *     zero. Also set it if the caller holds another lock, because all pending calls may be waiting for that lock
      * @param options called again when the turn comes, so that it can deduct the time already spent from the wait
-     * @throws TicketingException.ClientCapacity if the turn has not come within {@code turnWait}
+     * @throws ticketing.TicketingException.ClientCapacity if the turn has not come within {@code turnWait}
      */
     public static Ticket acquire(
             Broker broker, String key, Duration turnWait, boolean isUrgent, Supplier<AcquireOptions> options) {

@@ -25,8 +25,6 @@ final class Log {
             return false;
         } catch (IllegalStateException shuttingDown) {
             return true;
-        } catch (SecurityException unknown) {
-            return false;
         }
     }
 }

@@ -6,7 +6,6 @@ import java.util.concurrent.TimeUnit;
 import ticketing.AcquireOptions;
 import ticketing.Broker;
 import ticketing.Ticket;
-import ticketing.TicketingException;
 import ticketing.internal.Turns;
 
 /**
@@ -72,11 +71,11 @@ final class Marker {
      * Acquires the marker and holds it for {@code minimum}. Even if that is zero, the marker is acquired briefly, to
      * check that an earlier run isn't still holding it.
      *
-     * @throws TicketingException.Timeout if an earlier run's {@code lockAtLeastFor} has not passed
+     * @throws ticketing.TicketingException.Timeout if an earlier run's {@code lockAtLeastFor} has not passed
      */
     void set(Duration minimum) {
         long seconds = Times.wholeSeconds(minimum).toSeconds();
-        long lease = Math.max(LEASE_SECONDS_MIN, Math.min(seconds, LEASE_SECONDS_MAX));
+        long lease = Math.clamp(seconds, LEASE_SECONDS_MIN, LEASE_SECONDS_MAX);
         AcquireOptions plain = AcquireOptions.of(Duration.ZERO, Duration.ofSeconds(lease));
         AcquireOptions options = seconds > lease ? plain.withHoldMax(Duration.ofSeconds(seconds)) : plain;
 

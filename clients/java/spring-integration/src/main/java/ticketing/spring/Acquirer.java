@@ -84,7 +84,7 @@ final class Acquirer {
 
     private Ticket acquireInTurn(String key, long waitNanos, boolean isUrgent) {
         long begunAt = System.nanoTime();
-        long turnWait = Math.max(TURN_WAIT_MIN.toNanos(), Math.min(waitNanos, TURN_WAIT_MAX.toNanos()));
+        long turnWait = Math.clamp(waitNanos, TURN_WAIT_MIN.toNanos(), TURN_WAIT_MAX.toNanos());
         return Turns.acquire(broker, key, Duration.ofNanos(turnWait), isUrgent, () -> {
             Duration wait = Duration.ofNanos(Math.min(left(waitNanos, begunAt), waitMax.toNanos()));
             return options(wait).withHoldMax(holdMax);

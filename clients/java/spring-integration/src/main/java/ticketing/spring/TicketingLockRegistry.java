@@ -6,7 +6,6 @@ import org.springframework.integration.support.locks.ExpirableLockRegistry;
 import org.springframework.integration.support.locks.RenewableLockRegistry;
 import org.springframework.scheduling.TaskScheduler;
 import ticketing.Broker;
-import ticketing.TicketingException;
 
 /**
  * A lock registry for Spring Integration 7. For version 6, use {@link TicketingLockRegistry6}. Leases are renewed
@@ -22,7 +21,7 @@ public final class TicketingLockRegistry
      *
      * @param broker the broker to use, which you remain responsible for closing
      * @param holdMax the longest time that a lock can be held: whole seconds, from 30 s to 30 days
-     * @throws TicketingException.InvalidInput if {@code holdMax} is out of range
+     * @throws ticketing.TicketingException.InvalidInput if {@code holdMax} is out of range
      */
     public TicketingLockRegistry(Broker broker, Duration holdMax) {
         this(broker, "", Holdings.LEASE_DEFAULT, holdMax);
@@ -35,7 +34,7 @@ public final class TicketingLockRegistry
      * @param prefix the text to put in front of each lock's name
      * @param lease 1 to 250 whole seconds. If the process dies, its locks are freed within this time plus an eighth
      * @param holdMax the longest time that a lock can be held: whole seconds, from the lease to 30 days
-     * @throws TicketingException.InvalidInput if a time is out of range
+     * @throws ticketing.TicketingException.InvalidInput if a time is out of range
      */
     public TicketingLockRegistry(Broker broker, String prefix, Duration lease, Duration holdMax) {
         this.names = new Names(prefix);
