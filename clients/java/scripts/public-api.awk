@@ -1,4 +1,4 @@
-# Turns the output of `javap -protected -constants -l` into one line for each entry of the public API.
+# Turns the output of `javap -protected -constants -c -l` into one line for each entry of the public API.
 
 function end_member() {
   if (member != "") print type ": " member (names == "" ? "" : " with" names)
@@ -45,7 +45,7 @@ function end_member() {
 }
 
 # Kotlin's callers may name arguments. The parameters are the first variables in the table of local variables.
-is_kotlin && NF == 5 && $1 ~ /^[0-9]+$/ && $1 == 0 && !($3 in is_named) && parameter_count-- > 0 {
+is_kotlin && NF == 5 && $1 ~ /^[0-9]+$/ && $1 == 0 && $4 != "Class" && !($3 in is_named) && parameter_count-- > 0 {
   is_named[$3] = 1
   if ($4 !~ /^\$/) names = names " " $4
 }

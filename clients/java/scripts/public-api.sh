@@ -7,7 +7,7 @@ cd "$(dirname "$0")/.."
 
 folders=({client,junit,kotlin,shedlock,spring-integration}/target/classes)
 javap=(xargs -0 javap -J-XX:TieredStopAtLevel=1)
-entries=$(find "${folders[@]}" -name '*.class' -not -path '*/ticketing/internal/*' -print0 | "${javap[@]}" -protected -constants -l | awk -f scripts/public-api.awk)
+entries=$(find "${folders[@]}" -name '*.class' -not -path '*/ticketing/internal/*' -print0 | "${javap[@]}" -protected -constants -c -l | awk -f scripts/public-api.awk)
 
 # A further subclass of a sealed type breaks the programs that handle them all. Only `javap -v` names them.
 sealed=$(grep --recursive --files-with-matches --null PermittedSubclasses "${folders[@]}" | "${javap[@]}" -v | awk '
