@@ -71,6 +71,8 @@
               <doclint>all</doclint>
               <excludePackageNames>ticketing.internal</excludePackageNames>
               <failOnWarnings>true</failOnWarnings>
+              <!-- As a module, the client would have all its exported packages documented. -->
+              <legacyMode>true</legacyMode>
               <notimestamp>true</notimestamp>
             </configuration>
             <executions>
