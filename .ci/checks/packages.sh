@@ -21,6 +21,6 @@ export CONFORMANCE_SERVER="$programs/ticketing-server"
 # First with the machine's Node.js and npm, then with the newest.
 packaging/try/without-rust.sh target/packages npm_ci_platforms
 packaging/try/git.sh "$programs" npm
-PATH="$tools/node/managers/bin:$tools/node/bin:$PATH:$tools/wheels/bin:$tools/gradle/bin"
+PATH="$tools/node/managers/bin:$PATH:$tools/wheels/bin:$tools/gradle/bin"
 packaging/try/without-rust.sh target/packages
 packaging/try/git.sh "$programs"

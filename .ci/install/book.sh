@@ -4,4 +4,4 @@ set -euo pipefail
 . "$(dirname "$0")/../lib/install.sh"
 
 conda_forge book mdbook=0.5.2 lychee=0.23.0
-conda_forge book-node nodejs=22
+conda_forge book-node nodejs=26

@@ -3,7 +3,6 @@
 set -euo pipefail
 . "$(dirname "$0")/../lib/install.sh"
 
-program npm npm
 program openssl openssl
 # The adapter for redlock is compared with the original.
 debian redis-server

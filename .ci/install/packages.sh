@@ -13,17 +13,16 @@ debian cmake file fish libssl-dev lintian man-db pkg-config python3-venv ruby sk
 
 pypi wheels twine==7.0.0 wheel==0.48.0
 conda_forge gradle gradle=9.3.1
-# The newest versions, which are the strictest about git URLs and scripts.
-conda_forge node nodejs=24.16.0
 
 # npm_programs FOLDER PACKAGE...: installs packages of npm below CI_TOOLS.
 npm_programs() {
   local folder="$CI_TOOLS/$1"
   shift
   is_complete "$folder" "$@" && return
-  PATH="$CI_TOOLS/node/bin:$PATH" npm install --global --silent --prefix "$folder" "$@"
+  npm install --global --silent --prefix "$folder" "$@"
   echo "$*" >"$folder/complete"
 }
-npm_programs node/managers npm@12.2.3 pnpm@12.30.1
+# The newest versions, which are the strictest about git URLs and scripts.
+npm_programs node/managers npm@12.2.3 pnpm@12.31.0
 # It needs another command for a git URL.
-npm_programs pnpm10 pnpm@10.34.10
+npm_programs pnpm10 pnpm@10.34.11

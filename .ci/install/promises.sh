@@ -4,5 +4,4 @@ set -euo pipefail
 . "$(dirname "$0")/../lib/install.sh"
 
 "$(dirname "$0")/python.sh"
-program npm npm
 "$(dirname "$0")/../../clients/javascript/scripts/prepare.sh"

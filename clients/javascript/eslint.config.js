@@ -14,7 +14,7 @@ export default tseslint.config(
       // The adapters accept some arguments only because their originals do.
       "@typescript-eslint/no-unused-vars": ["error", { argsIgnorePattern: "^_" }],
       "@typescript-eslint/restrict-template-expressions": ["error", { allowNumber: true }],
-      // Classes get Symbol.asyncDispose by declaration merging, because older runtimes lack it.
+      // Broker and Ticket declare Symbol.asyncDispose by merging with an interface.
       "@typescript-eslint/no-unsafe-declaration-merging": "off",
       "@typescript-eslint/no-empty-object-type": ["error", { allowInterfaces: "with-single-extends" }],
       "@typescript-eslint/no-floating-promises": [

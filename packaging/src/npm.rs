@@ -89,7 +89,7 @@ fn with_launcher(release: &Release, mut fields: Value, mut tree: Tree) -> Result
     fields["type"] = "commonjs".into();
     fields["main"] = "index.js".into();
     fields["types"] = "index.d.ts".into();
-    fields["engines"] = json!({ "node": ">=18" });
+    fields["engines"] = json!({ "node": ">=26" });
     Ok((fields, tree))
 }
 

@@ -6,6 +6,6 @@ cd "$(dirname "$0")"
 rm -rf dist
 ../node_modules/.bin/tsc
 # The first run has checked the types.
-../node_modules/.bin/tsc --noCheck --module commonjs --moduleResolution node10 --ignoreDeprecations 5.0 --outDir dist/cjs
+../node_modules/.bin/tsc --noCheck --module commonjs --moduleResolution bundler --outDir dist/cjs
 echo '{ "type": "commonjs" }' >dist/cjs/package.json
 cp ../../../LICENSE-* .

@@ -18,7 +18,7 @@ if (![stamp, "dist/esm", "dist/cjs"].every(existsSync)) {
   rmSync("dist", { recursive: true, force: true });
   run();
   // The first run has checked the types.
-  run("--noCheck", "--module", "commonjs", "--moduleResolution", "node10", "--ignoreDeprecations", "5.0", "--outDir", "dist/cjs");
+  run("--noCheck", "--module", "commonjs", "--moduleResolution", "bundler", "--outDir", "dist/cjs");
   writeFileSync("dist/cjs/package.json", '{ "type": "commonjs" }\n');
   writeFileSync(stamp, "");
 }

@@ -47,20 +47,15 @@ export class DevProcess {
    */
   async ready(remedy: string, startMsMax = START_MS_MAX): Promise<string> {
     const child = this.#child;
-    let cancelLimit: (() => void) | undefined;
-    const late = new Promise<{ reason: string }>((resolve) => {
-      cancelLimit = startTimer(
-        () => resolve({ reason: `was not ready after ${startMsMax / 1000} s` }),
-        startMsMax,
-        true,
-      );
-    });
+    const late = Promise.withResolvers<{ reason: string }>();
+    const timeout = { reason: `was not ready after ${startMsMax / 1000} s` };
+    const cancelLimit = startTimer(() => late.resolve(timeout), startMsMax, true);
     const early = this.#ended.then(() => ({
       reason: `ended (${child.signalCode ?? `status ${String(child.exitCode)}`})`,
     }));
 
-    const first = await Promise.race([this.#firstLine(), late, early]);
-    cancelLimit?.();
+    const first = await Promise.race([this.#firstLine(), late.promise, early]);
+    cancelLimit();
 
     if (typeof first === "string" && first.startsWith(URL_PREFIX)) {
       // A forgotten server must not keep the test process alive. The server stops when that process

@@ -8,7 +8,6 @@ import { KEY_SIZE_BYTES_MAX, SET_KEY_COUNT_MAX } from "./limits.js";
 export type Key = string | Uint8Array;
 
 const UTF8 = new TextDecoder("utf-8", { fatal: true });
-const LONE_SURROGATE = /\p{Surrogate}/u;
 const INVISIBLE = /[\p{Control}\p{Bidi_Control}]/gu;
 const SPACE = 0x20;
 const LF = 0x0a;
@@ -78,7 +77,7 @@ export function escaped(text: string): string {
 
 function keyBytes(key: Key): Buffer {
   if (typeof key === "string") {
-    if (LONE_SURROGATE.test(key)) {
+    if (!key.isWellFormed()) {
       throw new InvalidInputError("a key must be valid Unicode; this one has a lone surrogate");
     }
     return Buffer.from(key, "utf8");

@@ -69,7 +69,7 @@ export class Router implements SessionOwner {
    * Returns a usable session, or `undefined` if there is none. A session in `avoided` is only
    * returned if no other is usable.
    */
-  choose(avoided: ReadonlySet<Session> = NONE): Session | undefined {
+  choose(avoided = NONE): Session | undefined {
     const connections = this.#connections;
     const leader = this.#slots.owner(this.#leaderSlot);
     if (leader?.session !== undefined) this.#current = connections.indexOf(leader);

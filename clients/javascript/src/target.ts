@@ -179,7 +179,7 @@ function variable(
 function contradiction(url: Target, given: Variables): keyof Target | undefined {
   const differs = (name: keyof Target): boolean =>
     url[name] !== undefined && url[name] !== given[name];
-  const sorted = (addresses: readonly string[] = []): string => [...addresses].sort().join();
+  const sorted = (addresses: readonly string[] = []): string => addresses.toSorted().join();
   const bare = (token = ""): string => token.replace(/\r\n$|[\r\n]$/, "");
 
   const conflicts: Record<keyof Target, boolean> = {

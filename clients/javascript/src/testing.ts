@@ -66,7 +66,7 @@ export async function startServer(options: TestServerOptions = {}): Promise<Test
     await dev.stop();
   };
 
-  const server: Omit<TestServer, typeof Symbol.asyncDispose> = {
+  return {
     url: () => url,
     broker(brokerOptions) {
       if (isStopped) throw new ClosedError("the test server is stopped; start a new one");
@@ -75,12 +75,8 @@ export async function startServer(options: TestServerOptions = {}): Promise<Test
       return broker;
     },
     stop,
+    [Symbol.asyncDispose]: stop,
   };
-
-  // `Symbol.asyncDispose` doesn't exist before Node.js 18.18.
-  return (
-    typeof Symbol.asyncDispose === "symbol" ? { ...server, [Symbol.asyncDispose]: stop } : server
-  ) as TestServer;
 }
 
 function checkedFlags(options: TestServerOptions): string[] {

@@ -27,9 +27,8 @@ test("a connection in its back-off connects soon if its node becomes the leader"
 });
 
 test("all addresses of a host are tried", async (context) => {
-  // Node.js 20 does so by default. The types are those of Node.js 18, which lack this function.
-  const { setDefaultAutoSelectFamily } = net as unknown as { setDefaultAutoSelectFamily: (value: boolean) => void };
-  setDefaultAutoSelectFamily(false);
+  // Node.js does so by default, but a program can turn that off.
+  net.setDefaultAutoSelectFamily(false);
   const { port } = await serve({});
   const found = [
     { address: "::1", family: 6 },

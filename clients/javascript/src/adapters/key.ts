@@ -17,7 +17,7 @@ const HEAD_SIZE_BYTES_MAX = 59;
  */
 export function lockKey(prefix: string, name: string): string {
   const key = (prefix + name).replace(/[ \n\r%#]/g, (character) => encodeURIComponent(character));
-  if (key === "" || /\p{Surrogate}/u.test(key)) {
+  if (key === "" || !key.isWellFormed()) {
     throw new InvalidInputError(
       `lock name ${JSON.stringify(prefix + name)}: it must be valid Unicode and not empty`,
     );
