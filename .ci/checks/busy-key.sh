@@ -34,8 +34,8 @@ if [ "${1:-}" = --benchmark ]; then
   exit
 fi
 sources=("$copied/sale.py" "$copied/hall/refunds.py" tests/handbook/busy_key*.py)
-ruff check --no-cache --select ASYNC,B,E,F,I,N,PERF,RET,SIM,UP,W --line-length 100 --target-version py311 "${sources[@]}"
-ruff format --no-cache --diff --line-length 100 "${sources[@]}"
+ruff check --no-cache --select ASYNC,B,E,F,I,N,PERF,RET,SIM,UP,W --line-length 100 --target-version py315 "${sources[@]}"
+ruff format --no-cache --diff --line-length 100 --target-version py315 "${sources[@]}"
 # The tests mostly wait, so the type checker runs beside them.
 mypy --config-file tests/handbook/busy_key_mypy.ini "${sources[@]}" &
 status=0

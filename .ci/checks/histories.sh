@@ -16,6 +16,6 @@ cd ../power-cut
 clang-format --style=file:../../clients/c/.clang-format --dry-run --Werror power_cut.c
 clang-tidy --quiet --warnings-as-errors='*' power_cut.c \
   --checks='bugprone-*,-bugprone-easily-swappable-parameters,-*.DeprecatedOrUnsafeBufferHandling' --
-"$tools/histories/bin/ruff" check --no-cache --select B,E,F,I,N,PERF,RET,SIM,UP,W --line-length 120
-"$tools/histories/bin/ruff" format --no-cache --check --line-length 120
+"$tools/histories/bin/ruff" check --no-cache --select B,E,F,I,N,PERF,RET,SIM,UP,W --line-length 120 --target-version py315
+"$tools/histories/bin/ruff" format --no-cache --check --line-length 120 --target-version py315
 python3 -B test_power_cut.py

@@ -16,8 +16,8 @@ for file in client.py driver.py; do
   "$PROGRAMS/ticketing-conformance" program docs/src/write-a-client.md "$file" >"$copied/$file"
 done
 sources=("$copied" tests/handbook/own_client*.py)
-"$tools/ruff" check --no-cache --select B,E,F,I,N,PERF,RET,SIM,UP,W --line-length 100 "${sources[@]}"
-"$tools/ruff" format --no-cache --diff --line-length 100 "${sources[@]}"
+"$tools/ruff" check --no-cache --select B,E,F,I,N,PERF,RET,SIM,UP,W --line-length 100 --target-version py315 "${sources[@]}"
+"$tools/ruff" format --no-cache --diff --line-length 100 --target-version py315 "${sources[@]}"
 "$tools/mypy" --strict --cache-dir=/dev/null "$copied"
 
 PYTHONPATH="$copied" "$PROGRAMS/ticketing-server" dev --long-holds -- python3 -B tests/handbook/own_client_rules.py

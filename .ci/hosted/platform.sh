@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# The tests of .ci/checks/platforms.sh on a real macOS or Windows, which needs Rust, Go and Python 3.11. On Windows, run it in Git's bash.
+# The tests of .ci/checks/platforms.sh on a real macOS or Windows, which needs Rust, Go and Python 3.15. On Windows, run it in Git's bash.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 

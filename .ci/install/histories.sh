@@ -8,6 +8,6 @@ cd "$(dirname "$0")/../.."
 .ci/install/go.sh
 debian clang-format clang-tidy gcc
 program python3 python3
-pypi histories ruff==0.14.0
+pypi histories ruff==0.17.9
 # Fills Go's caches, so that a chaos run only has to link the checker.
 go -C tests/histories build -o "$CI_TOOLS/histories/checker"

@@ -4,7 +4,6 @@ set -euo pipefail
 . "$(dirname "$0")/../lib/install.sh"
 
 program openssl openssl
-program python3 python3
 folder="$CI_TOOLS/prometheus"
 is_complete "$folder" prometheus && exit
 rm -rf "$folder"

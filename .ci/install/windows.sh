@@ -6,7 +6,8 @@ set -euo pipefail
 cd "$(dirname "$0")/../.."
 debian gcc-mingw-w64-x86-64-win32 wine wine64
 [ -d "$(rustc --print target-libdir --target x86_64-pc-windows-gnu)" ] || rustup target add x86_64-pc-windows-gnu
-conda_forge windows-python --platform win-64 python=3.12
+# conda-forge has no Python 3.15 for Windows yet.
+conda_forge windows-python --platform win-64 python=3.14
 
 . .ci/lib/wine.sh
 if ! is_complete "$WINEPREFIX" "$(wine --version 2>/dev/null)"; then

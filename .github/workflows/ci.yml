@@ -58,7 +58,7 @@ jobs:
           cache: false
       - uses: actions/setup-node@v7
         with:
-          node-version: "20"
+          node-version: "26"
       - uses: mamba-org/setup-micromamba@v3
         with:
           init-shell: none
@@ -98,5 +98,5 @@ jobs:
           cache: false
       - uses: actions/setup-python@v7
         with:
-          python-version: "3.12"
+          python-version: "3.15"
       - run: .ci/hosted/platform.sh

@@ -3,8 +3,6 @@
 It drives the asyncio client, or the blocking client with the argument "blocking".
 """
 
-from __future__ import annotations
-
 import asyncio
 import ssl
 import sys
@@ -13,7 +11,7 @@ from collections import deque
 from collections.abc import Callable, Coroutine
 from pathlib import Path
 from time import perf_counter_ns
-from typing import Any, TypeVar
+from typing import Any
 
 sys.path.insert(0, str(Path(__file__).parent / "src"))
 
@@ -52,7 +50,6 @@ EVENTS = ("connected", "disconnected", "acquired", "acquire_failed", "released")
 RELEASED_COUNT_MAX = 1000
 
 Options = dict[str, str]
-T = TypeVar("T")
 
 
 class BadCommandError(Exception):
@@ -204,7 +201,7 @@ def pairs_outcome(tag: str, options: Options, failed: int, began: int, waits: li
     return f"{tag} pairs count={options['count']} failed={failed} {times}"
 
 
-class Tickets(dict[str, T]):
+class Tickets[T](dict[str, T]):
     """The tickets, by the tags of their acquires."""
 
     def __init__(self) -> None:

@@ -7,8 +7,6 @@ The clients must have been built, and $CONFORMANCE_SERVER is the server program.
 "README examples" of conformance/DRIVER.md explains the check.
 """
 
-from __future__ import annotations
-
 import os
 import re
 import signal

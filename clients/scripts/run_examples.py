@@ -6,8 +6,6 @@ directory, with the client's directory in $CLIENT and its server in $TICKETING_U
 $CONFORMANCE_SERVER is the server program.
 """
 
-from __future__ import annotations
-
 import os
 import re
 import signal

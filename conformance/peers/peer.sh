@@ -56,7 +56,7 @@ case "$1 $2" in
     ;;
   "run javascript") exec node peer.mjs "${@:3}" ;;
 
-  "build python" | "build python-blocking") pypi redis-py redis==8.1.0 hiredis==3.5.0 ;;
+  "build python" | "build python-blocking") pypi redis-py redis==8.2.1 hiredis==3.5.0 ;;
   "lint python")
     "$CI_TOOLS/python/bin/ruff" check --no-cache --config "$clients/python/pyproject.toml" .
     "$CI_TOOLS/python/bin/ruff" format --no-cache --check --config "$clients/python/pyproject.toml" .

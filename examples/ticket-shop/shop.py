@@ -74,7 +74,7 @@ def buy(seat, buyer):
         # We can't tell whether the server granted the lock. The sale hasn't started, so there is
         # nothing to undo. At worst, the seat stays locked until the lease expires.
         return 503, {"error": "We lost your place in the queue. Trying again…"}
-    except (ticketing.TimeoutError, ticketing.InsufficientLeaseError):
+    except ticketing.TimeoutError, ticketing.InsufficientLeaseError:
         return 503, {"error": "There are other buyers ahead of you. Trying again…"}
     except ticketing.LeaseEndedError:
         # If the database accepted the sale, it is valid, and the retry will find it.

@@ -42,7 +42,7 @@ class Crate:
     def item(self, number: int) -> Json:
         return self.json["index"][str(number)]
 
-    def resolve(self, number: int) -> tuple["Crate", Json] | None:
+    def resolve(self, number: int) -> tuple[Crate, Json] | None:
         """Finds an item in the crate that defines it. None if that is not one of ours."""
         if str(number) in self.json["index"]:
             return self, self.item(number)

@@ -37,7 +37,7 @@ def attempt(worker: Worker, show: int, order: UUID, due: float) -> Attempt:
     """Buy once. The time counts from `due`, so a late generator hides no delay."""
     try:
         answer = worker.buy(show, order)
-    except (OSError, HTTPException):
+    except OSError, HTTPException:
         answer = None
     return Attempt(order, answer, monotonic() - due, monotonic())
 

@@ -1,7 +1,5 @@
 """Prints the public API, one entry a line, so that a compatible change only adds lines."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from pathlib import Path
 

@@ -3,6 +3,6 @@
 . "$(dirname "$0")/../../scripts/package.sh"
 need python3
 python3 -m venv "$work/venv" || { echo "python3's venv is missing; install it" >&2; exit 77; }
-"$work/venv/bin/pip" install --quiet --disable-pip-version-check build==1.3.0 hatchling==1.27.0
+"$work/venv/bin/pip" install --quiet --disable-pip-version-check build==1.6.1 hatchling==1.33.0
 sources
 "$work/venv/bin/python" -m build --no-isolation --outdir "$out" >/dev/null

@@ -1,7 +1,5 @@
 """A small lock server for any number of clients, in a thread."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import itertools

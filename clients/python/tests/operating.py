@@ -1,7 +1,5 @@
 """What an operator does to a test's server, and waiting for the effect."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import tempfile

@@ -1,7 +1,5 @@
 """A faulty network between a client and a real server. tests/promises uses it too."""
 
-from __future__ import annotations
-
 import contextlib
 import socket
 import threading

@@ -1,7 +1,5 @@
 """A scripted server on TCP, and certificates for it."""
 
-from __future__ import annotations
-
 import contextlib
 import selectors
 import shutil

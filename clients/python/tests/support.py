@@ -1,7 +1,5 @@
 """The server's side of the protocol, the test vectors, and an engine on virtual time."""
 
-from __future__ import annotations
-
 import json
 import struct
 from dataclasses import dataclass, field

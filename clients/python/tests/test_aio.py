@@ -1,12 +1,9 @@
 """Tests of the asyncio client against a scripted server."""
 
-from __future__ import annotations
-
 import asyncio
 import logging
 from collections.abc import AsyncIterator, Awaitable, Callable
 from contextlib import asynccontextmanager
-from typing import TypeVar
 
 import pytest
 
@@ -15,8 +12,6 @@ from scripted import Peer, QuickAsyncBroker, Server, serve
 from support import PATIENCE, Request
 from ticketing import AsyncBroker, AsyncTicket
 from ticketing._core.connection import Phase
-
-T = TypeVar("T")
 
 
 class Bench:
@@ -35,7 +30,7 @@ class Bench:
         ):
             await asyncio.sleep(0.001)
 
-    async def call(self, work: Callable[[], T]) -> T:
+    async def call[T](self, work: Callable[[], T]) -> T:
         """Run a blocking function of the server in a thread."""
         return await asyncio.wait_for(asyncio.to_thread(work), PATIENCE)
 
@@ -137,7 +132,7 @@ def test_cancelling_a_task_withdraws_the_request_and_releases_a_late_grant() -> 
 
 def test_a_timeout_scope_releases_the_late_grant() -> None:
     async def test(table: Bench) -> None:
-        with pytest.raises(asyncio.TimeoutError):
+        with pytest.raises(TimeoutError):
             await asyncio.wait_for(table.broker.acquire("k", wait=5, lease=30), 0.01)
         peer, request = await table.next()
         assert (await table.call(peer.next)).withdraws(request, peer.nonce)

@@ -1,7 +1,5 @@
 """The same programs on redis-py's Lock, with a real Redis, and on ours."""
 
-from __future__ import annotations
-
 import asyncio
 import functools
 import subprocess

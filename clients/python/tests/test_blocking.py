@@ -1,7 +1,5 @@
 """Tests of the blocking client against a scripted server."""
 
-from __future__ import annotations
-
 import contextlib
 import copy
 import inspect
@@ -10,7 +8,7 @@ import signal
 import threading
 from collections.abc import Callable, Iterator
 from concurrent.futures import Future, ThreadPoolExecutor
-from typing import Any, TypeVar
+from typing import Any
 
 import pytest
 
@@ -21,8 +19,6 @@ from ticketing import Broker, Cancellation, Ticket
 from ticketing._api.waiter import Waiter
 from ticketing._core.connection import Phase
 
-T = TypeVar("T")
-
 
 class Bench:
     """A broker, its server, and threads for blocking calls."""
@@ -32,7 +28,7 @@ class Bench:
         self.broker = broker
         self.pool = pool
 
-    def start(self, work: Callable[[], T]) -> Future[T]:
+    def start[T](self, work: Callable[[], T]) -> Future[T]:
         """Run a blocking function in a thread."""
         return self.pool.submit(work)
 

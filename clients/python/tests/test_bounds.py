@@ -1,7 +1,5 @@
 """No caller hangs or is misled, whatever happens to the broker's thread or to the clocks."""
 
-from __future__ import annotations
-
 import asyncio
 import dataclasses
 import os

@@ -1,7 +1,5 @@
 """A long hold survives an event loop that runs long steps or has no free executor thread."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import threading

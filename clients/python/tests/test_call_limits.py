@@ -1,7 +1,5 @@
 """Calls that are cancelled before they begin, or that may wait almost for ever."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable
 from contextlib import AbstractContextManager

@@ -1,7 +1,5 @@
 """Functions of the program can neither stop nor block the broker that calls them."""
 
-from __future__ import annotations
-
 import sys
 from queue import SimpleQueue
 

@@ -1,7 +1,5 @@
 """The name that a broker sends first on every connection."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import socket

@@ -1,7 +1,5 @@
 """More calls of adapters than the broker's pending limit."""
 
-from __future__ import annotations
-
 import asyncio
 from concurrent.futures import ThreadPoolExecutor
 from unittest.mock import Mock

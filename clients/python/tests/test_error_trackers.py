@@ -1,7 +1,5 @@
 """What an error tracker would upload: the variables of an error's frames, and failed tasks."""
 
-from __future__ import annotations
-
 import asyncio
 import socket
 import traceback

@@ -1,7 +1,5 @@
 """Tests of the errors as objects: copies, and what they keep alive."""
 
-from __future__ import annotations
-
 import asyncio
 import gc
 import json

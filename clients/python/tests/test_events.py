@@ -1,7 +1,5 @@
 """Tests of the listener, on virtual time. BEHAVIOUR.md, "Events"."""
 
-from __future__ import annotations
-
 import logging
 from typing import Any
 

@@ -1,7 +1,5 @@
 """A lock whose blocking_timeout has a fraction of a second, on virtual time."""
 
-from __future__ import annotations
-
 from unittest.mock import Mock
 
 import pytest

@@ -1,7 +1,5 @@
 """A program ends soon and quietly, and the locks that it has just given up are released."""
 
-from __future__ import annotations
-
 import os
 import socket
 import subprocess

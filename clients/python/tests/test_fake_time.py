@@ -1,7 +1,5 @@
 """Waits and leases run in real time while a program's test fakes the clocks."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import socket
@@ -11,7 +9,6 @@ import threading
 import time
 from collections.abc import Awaitable, Callable
 from contextlib import AbstractContextManager
-from typing import TypeVar
 
 import freezegun
 import pytest
@@ -21,7 +18,6 @@ import ticketing
 from support import PATIENCE, SOURCES
 from ticketing import AsyncBroker, Broker
 
-T = TypeVar("T")
 Fake = Callable[[], AbstractContextManager[object]]
 
 pytestmark = [pytest.mark.ticketing(long_holds=True), pytest.mark.usefixtures("ticketing_server")]
@@ -34,7 +30,7 @@ each_tool = pytest.mark.parametrize(
 )
 
 
-async def patiently(work: Awaitable[T]) -> T:
+async def patiently[T](work: Awaitable[T]) -> T:
     """Like asyncio.wait_for(), which needs the loop's clock."""
     task = asyncio.ensure_future(work)
     timer = threading.Timer(PATIENCE, task.get_loop().call_soon_threadsafe, [task.cancel])

@@ -1,7 +1,5 @@
 """A blocking broker works in a fork, and nothing in a fork affects the parent's locks."""
 
-from __future__ import annotations
-
 import os
 import ssl
 import subprocess
@@ -87,7 +85,7 @@ loop.close()
 
 @pytest.mark.parametrize("script", [BLOCKING, ASYNCIO], ids=["blocking", "asyncio"])
 def test_a_fork_sends_nothing_about_the_locks_of_its_parent(script: str) -> None:
-    # From Python 3.12, fork warns if there are threads.
+    # fork() warns if there are threads.
     command = [sys.executable, "-W", "error", "-W", "ignore::DeprecationWarning"]
     with (
         serve() as server,

@@ -1,7 +1,5 @@
 """The client in real frameworks. Each runs a program of the folder frameworks."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 import socket
@@ -125,7 +123,7 @@ def test_uwsgi(options: tuple[str, ...], ticketing_broker: Broker) -> None:
     with listener() as (descriptor, url):
         arguments = ["--master", "--processes", "2", "--enable-threads", "--die-on-term"]
         arguments += ["--http-socket", f"fd://{descriptor}", *options]
-        with running("uwsgi", "--plugin", "python3", *arguments, inherited=(descriptor,)):
+        with running("uwsgi", *arguments, inherited=(descriptor,)):
             check_workers(url, ticketing_broker)
 
 

@@ -1,7 +1,5 @@
 """Long holds: the lease is renewed until the bound, and a lost hold never comes back."""
 
-from __future__ import annotations
-
 import math
 import threading
 from concurrent.futures import ThreadPoolExecutor

@@ -1,7 +1,5 @@
 """An interrupted call waits briefly for its withdrawal, because the process may be frozen next."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 import select
@@ -90,6 +88,7 @@ def test_a_stuck_thread_only_delays_the_exception() -> None:
 def test_a_second_signal_ends_the_wait() -> None:
     with waiting(delay=NEVER_SECONDS, patience=NEVER_SECONDS) as (_, program):
         program.send_signal(signal.SIGINT)
+        assert program.stdout is not None
         assert select.select([program.stdout], [], [], PATIENCE)[0]  # The first wait has begun.
         program.send_signal(signal.SIGINT)
         assert_freezes(program)

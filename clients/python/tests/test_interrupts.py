@@ -4,8 +4,6 @@ Celery's soft time limit and Ctrl-C raise an exception there. The tests do so at
 Dramatiq's time limit and Temporal's cancellation raise theirs from another thread.
 """
 
-from __future__ import annotations
-
 import contextlib
 import ctypes
 import dataclasses

@@ -1,7 +1,5 @@
 """A lock that one test leaves held must not be logged as lost during a later test."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """A caller that resumes long after its grant begins no work on a lease that is too short."""
 
-from __future__ import annotations
-
 import asyncio
 import time
 from typing import Any

@@ -1,7 +1,5 @@
 """Tests of valid_before and of probes, on virtual time. BEHAVIOUR.md, "Lease"."""
 
-from __future__ import annotations
-
 import pytest
 
 from support import Request, World
@@ -47,7 +45,7 @@ class Table:
 @pytest.mark.parametrize(
     ("op", "value"),
     [("A", 5), ("S", 5), ("R", 0), ("N", 0), ("T", 0)],
-    ids=lambda value: str(value),
+    ids=str,
 )
 def test_the_lease_counts_from_a_later_request_that_was_answered(op: str, value: int) -> None:
     assert Table(keeps_order=True).validity(op, value) == 30.6

@@ -1,7 +1,5 @@
 """The listener sees the context variables of the call that it reports, and of no other call."""
 
-from __future__ import annotations
-
 import asyncio
 from contextvars import Context, ContextVar
 

@@ -1,7 +1,5 @@
 """A connection that has gone silent is replaced, and one that serves is not."""
 
-from __future__ import annotations
-
 import ticketing
 from support import World
 from ticketing._core.lease import Grant

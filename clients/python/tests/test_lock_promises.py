@@ -1,7 +1,5 @@
 """Lock and AsyncLock report success only for time that they have, even on a faulty network."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import math

@@ -1,7 +1,5 @@
 """The locks that are shaped like redis-py's, with a real server."""
 
-from __future__ import annotations
-
 import asyncio
 import functools
 import gc

@@ -1,7 +1,5 @@
 """Long waits, mostly on virtual time. BEHAVIOUR.md, "Long waits"."""
 
-from __future__ import annotations
-
 import asyncio
 import math
 from typing import Any

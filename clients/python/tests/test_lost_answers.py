@@ -1,7 +1,5 @@
 """Locks, jobs and blocks whose release or first renewal gets no answer from a real server."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Iterator
 

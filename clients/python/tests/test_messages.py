@@ -1,7 +1,5 @@
 """An error says what the client knows, and leaves out the causes that it can rule out."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import pickle

@@ -1,7 +1,5 @@
 """Calls keep their order and their place, and locks are given back after an outage."""
 
-from __future__ import annotations
-
 import pytest
 
 import ticketing

@@ -1,7 +1,5 @@
 """A server that can be reached is reached, and otherwise the error names the cause."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import socket

@@ -1,7 +1,5 @@
 """The examples of the READMEs in a user's surroundings. Other checks run them against a server."""
 
-from __future__ import annotations
-
 import asyncio
 import logging
 import re

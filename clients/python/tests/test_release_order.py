@@ -1,7 +1,5 @@
 """However a program gives up a lock, its next try finds the key free."""
 
-from __future__ import annotations
-
 import asyncio
 import signal
 import threading

@@ -1,7 +1,5 @@
 """Closing does not wait for look-ups of host names, which nothing can stop."""
 
-from __future__ import annotations
-
 import asyncio
 import socket
 import threading

@@ -1,7 +1,5 @@
 """Tests of the checks of settings and arguments."""
 
-from __future__ import annotations
-
 import math
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Options of the sockets."""
 
-from __future__ import annotations
-
 import socket
 
 import pytest

@@ -1,7 +1,5 @@
 """The helper for the tests of users, with the real server and with programs that misbehave."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import select

@@ -1,7 +1,5 @@
 """TLS 1.2 and 1.3: verification of the authority and the host name."""
 
-from __future__ import annotations
-
 import contextlib
 import ssl
 from concurrent.futures import ThreadPoolExecutor

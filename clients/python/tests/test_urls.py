@@ -1,7 +1,5 @@
 """URLs, the environment and token files."""
 
-from __future__ import annotations
-
 import asyncio
 import codecs
 import json

@@ -68,7 +68,7 @@ def test_invalid_values_are_refused_before_sending(case: Case) -> None:
     try:
         keys = [key.decode() for key in request.keys]
         checked = (check_key(keys[0]),) if request.op in "AR" else check_keys(keys)
-    except (InvalidInputError, UnicodeDecodeError):
+    except InvalidInputError, UnicodeDecodeError:
         return
     # The client sorts a set and removes duplicates instead of refusing it.
     assert case["code"] == "5"

@@ -1,7 +1,5 @@
 """BEHAVIOUR.md, "A long wait that no server takes", and log handlers that block or raise."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import dataclasses

@@ -1,7 +1,5 @@
 """What the client does differently on Windows, as far as another system can show it."""
 
-from __future__ import annotations
-
 import _thread
 import signal
 import threading

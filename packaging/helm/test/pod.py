@@ -153,7 +153,7 @@ class Pod:
         try:
             with urllib.request.urlopen(url, timeout=timeout_seconds) as reply:
                 return reply.read().decode()
-        except (OSError, http.client.HTTPException):
+        except OSError, http.client.HTTPException:
             return None
 
     def passes(self, name):

@@ -1,7 +1,5 @@
 """The real clocks, even while a program's test fakes time. The server's leases run in real time."""
 
-from __future__ import annotations
-
 import contextlib
 import sys
 import time

@@ -1,7 +1,5 @@
 """Limits and durations of the client. BEHAVIOUR.md, "Settings" and "Time"."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import Final
 

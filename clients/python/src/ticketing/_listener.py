@@ -1,7 +1,5 @@
 """The events of a broker, for metrics and logs. BEHAVIOUR.md, "Events"."""
 
-from __future__ import annotations
-
 import asyncio
 import logging
 import threading

@@ -1,7 +1,5 @@
 """Keeps the program's log handlers from disturbing an engine."""
 
-from __future__ import annotations
-
 import atexit
 import contextlib
 import logging
@@ -87,7 +85,7 @@ class BackgroundLog(Log):
         )
         try:
             thread.start()
-        except RuntimeError:  # The system has no more threads, or Python 3.12 is shutting down.
+        except RuntimeError:  # The system has no more threads, or Python is shutting down.
             return False
         self._thread = thread
         return True

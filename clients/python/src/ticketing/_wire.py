@@ -1,7 +1,5 @@
 """Encodes requests and decodes replies. Comments name sections of the protocol page."""
 
-from __future__ import annotations
-
 import hashlib
 import hmac
 import struct

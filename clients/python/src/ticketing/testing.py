@@ -6,8 +6,6 @@
 With pytest, use the fixtures ticketing_server and ticketing_broker.
 """
 
-from __future__ import annotations
-
 import contextlib
 import importlib.metadata
 import os

@@ -1,7 +1,5 @@
 """A worker of arq that enqueues each of its jobs twice, by the function's name."""
 
-from __future__ import annotations
-
 import functools
 import os
 from typing import Any

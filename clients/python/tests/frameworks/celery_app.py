@@ -1,7 +1,5 @@
 """Tasks for Celery. The broker is made once, before the pool forks."""
 
-from __future__ import annotations
-
 import os
 
 from celery import Celery

@@ -1,7 +1,5 @@
 """Tasks for Celery that run once among its workers. The queues are in the working directory."""
 
-from __future__ import annotations
-
 import contextlib
 import functools
 import threading

@@ -1,7 +1,5 @@
 """The settings of a Celery whose queue and results are in the working directory."""
 
-from __future__ import annotations
-
 import fcntl
 from collections.abc import Callable
 from pathlib import Path

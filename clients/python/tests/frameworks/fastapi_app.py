@@ -1,7 +1,5 @@
 """An application for FastAPI."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import os

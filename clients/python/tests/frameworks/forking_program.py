@@ -1,7 +1,5 @@
 """Forks with a broker in use. The argument names the case. It prints "done" if all went well."""
 
-from __future__ import annotations
-
 import ctypes
 import hmac
 import multiprocessing

@@ -1,7 +1,5 @@
 """A program for gevent. Greenlets share two brokers."""
 
-from __future__ import annotations
-
 import os
 
 import gevent

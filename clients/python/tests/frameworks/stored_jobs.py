@@ -1,7 +1,5 @@
 """Jobs for a store of APScheduler, which finds them again by their names."""
 
-from __future__ import annotations
-
 from ticketing import Broker
 from ticketing.jobs import run_once
 

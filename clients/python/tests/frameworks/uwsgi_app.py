@@ -1,7 +1,5 @@
 """The application for a uWSGI that forks without the hooks of Python."""
 
-from __future__ import annotations
-
 import time
 
 from wsgi_app import app, broker

@@ -1,7 +1,5 @@
 """An application for servers that load it once and then fork. The master holds a lock."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 from collections.abc import Iterable

@@ -1,7 +1,5 @@
 """Lets one thread cancel acquires that are blocking other threads."""
 
-from __future__ import annotations
-
 import contextlib
 from collections.abc import Callable, Iterator
 

@@ -3,8 +3,6 @@
 A backend opens sockets, moves bytes and keeps time for an engine, which makes all decisions.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Protocol
 

@@ -1,7 +1,5 @@
 """Connects to the first address of a host that answers."""
 
-from __future__ import annotations
-
 import socket
 from collections import deque
 from collections.abc import Callable

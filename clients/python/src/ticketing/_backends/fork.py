@@ -1,7 +1,5 @@
 """Detects forks, and keeps a fork from copying a C library's lock while it is held."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 import sys
@@ -9,14 +7,14 @@ import threading
 import traceback
 from collections.abc import Callable, Iterator
 from time import sleep
-from typing import Final, TypeAlias
+from typing import Final
 
 from .._clocks import monotonic
 from .._limits import FORK_WAIT_SECONDS_MAX
 
 #: Identifies a process by its id and its _Generation. Both are needed: a fork from C code, such as
 #: uWSGI's, skips Python's hooks, and a fork into a new PID namespace may get the same id.
-Process: TypeAlias = tuple[int, object]
+type Process = tuple[int, object]
 
 #: How often a fork checks whether an exiting thread is gone.
 _EXIT_POLL_SECONDS: Final = 0.0005
@@ -117,8 +115,7 @@ class ForkGuard:
                 break
             self._look_up_ended.wait(left)
 
-        # Before Python 3.13, join() returns before the C libraries have cleaned up after a thread.
-        # Only Linux shows when the thread is really gone.
+        # Nobody joins a lookup's thread, and only Linux shows when a thread is really gone.
         for thread, end in self._exits.items():
             while monotonic() < end and os.access(f"/proc/self/task/{thread}", os.F_OK):
                 sleep(_EXIT_POLL_SECONDS)

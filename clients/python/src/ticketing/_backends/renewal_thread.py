@@ -1,7 +1,5 @@
 """Renews long holds while blocking code is delaying the event loop."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import dataclasses

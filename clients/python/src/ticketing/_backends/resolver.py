@@ -1,7 +1,5 @@
 """Look-ups of host names."""
 
-from __future__ import annotations
-
 # getaddrinfo() would import this in the broker's thread. If the process forked during that import,
 # the module's import lock would stay locked in the child.
 import encodings.idna  # noqa: F401

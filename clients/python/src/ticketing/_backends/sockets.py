@@ -1,7 +1,5 @@
 """The TCP sockets of all brokers in this process."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 import socket

@@ -1,14 +1,12 @@
 """The name under which operators see a broker. BEHAVIOUR.md, "Client name"."""
 
-from __future__ import annotations
-
 import os
 import re
 import socket
 import sys
 from collections.abc import Callable
 from pathlib import PurePath
-from typing import Final, TypeAlias
+from typing import Final
 
 from .._errors import InvalidInputError
 from .._limits import CLIENT_NAME_HOST_SIZE_BYTES_MAX, CLIENT_NAME_SIZE_BYTES_MAX
@@ -18,7 +16,7 @@ CLIENT_NAME: Final = "TICKETING_CLIENT_NAME"
 
 #: Returns the name for a new connection, which is empty if the name is off. It is a function
 #: because the default has the process id, which changes in a fork.
-ClientName: TypeAlias = Callable[[], bytes]
+type ClientName = Callable[[], bytes]
 
 _SURROGATE: Final = re.compile("[\ud800-\udfff]")
 #: The interpreter's option -m. Flags may come before it and the module after it, as in -umshop.

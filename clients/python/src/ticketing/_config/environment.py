@@ -1,10 +1,8 @@
 """Reads a connection's settings from environment variables. Errors don't quote their values."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from dataclasses import replace
-from typing import Final, TypeVar
+from typing import Final
 
 from .._errors import InvalidInputError
 from .._limits import PORT_DEFAULT
@@ -25,8 +23,6 @@ _SERVER_NAME: Final = "TICKETING_TLS_SERVER_NAME"
 VARIABLES: Final = (URL, _ADDRESSES, _FINGERPRINT, _TOKEN, _TOKEN_FILE, _TLS, _CA, _SERVER_NAME)
 
 _MODES: Final[tuple[Tls, ...]] = ("off", "system", "insecure")
-
-T = TypeVar("T")
 
 
 def read_environment(environment: Mapping[str, str]) -> Target:
@@ -61,7 +57,7 @@ def read_environment(environment: Mapping[str, str]) -> Target:
     return replace(given, addresses=(Address("127.0.0.1", PORT_DEFAULT),), is_default=True)
 
 
-def _read(environment: Mapping[str, str], name: str, parse: Callable[[str], T]) -> T | None:
+def _read[T](environment: Mapping[str, str], name: str, parse: Callable[[str], T]) -> T | None:
     text = environment.get(name)
     if text is None:
         return None

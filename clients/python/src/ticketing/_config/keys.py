@@ -1,7 +1,5 @@
 """Keys, with the same checks as on the server."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from .. import _limits as limits

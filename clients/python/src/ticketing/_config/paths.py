@@ -1,7 +1,5 @@
 """Recognises a token or PEM text that was passed in place of a file's path."""
 
-from __future__ import annotations
-
 import os
 import re
 from typing import Final

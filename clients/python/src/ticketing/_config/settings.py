@@ -1,7 +1,5 @@
 """Settings and arguments, with the same checks as on the server."""
 
-from __future__ import annotations
-
 import functools
 import ipaddress
 import math

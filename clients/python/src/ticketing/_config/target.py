@@ -1,16 +1,14 @@
 """Connection settings from a URL or the environment. BEHAVIOUR.md, "URL and environment"."""
 
-from __future__ import annotations
-
 import ssl
 from dataclasses import dataclass, field, replace
-from typing import Literal, TypeAlias
+from typing import Literal
 
 from .._errors import InvalidInputError
 from .settings import Address, DefaultAddress, check_token, is_loopback
 from .token_file import read_token_file
 
-Tls: TypeAlias = Literal["off", "system", "ca", "insecure"]
+type Tls = Literal["off", "system", "ca", "insecure"]
 
 
 @dataclass(frozen=True, repr=False)  # No repr, because any field may hold a misplaced token.

@@ -1,17 +1,13 @@
 """Keeps secrets away from error trackers, which upload the variables of a traceback's frames."""
 
-from __future__ import annotations
-
 import functools
 import sys
 import traceback
 from collections.abc import Callable
-from typing import Any, TypeVar, cast
-
-F = TypeVar("F", bound=Callable[..., Any])
+from typing import Any, cast
 
 
-def hides_variables(function: F) -> F:
+def hides_variables[F: Callable[..., Any]](function: F) -> F:
     """When the function raises, clear its variables and those of everything that it has called."""
 
     @functools.wraps(function)

@@ -1,7 +1,5 @@
 """Parses a URL. Errors don't quote it, because any part of it may hold a misplaced token."""
 
-from __future__ import annotations
-
 import ipaddress
 import re
 from typing import Final

@@ -1,7 +1,5 @@
 """Queues events for a broker's listener. BEHAVIOUR.md, "Events"."""
 
-from __future__ import annotations
-
 import logging
 from collections import deque
 from collections.abc import Callable

@@ -1,15 +1,13 @@
 """A granted lock and the end of its lease. BEHAVIOUR.md, "Lease"."""
 
-from __future__ import annotations
-
-from typing import ClassVar, TypeAlias
+from typing import ClassVar
 
 from .._errors import LeaseEndedError, lease_ran_out
 from .._limits import SUSPENSION_SECONDS_MIN
 from .timers import Clocks, TimerOwner
 
 #: A time on the monotonic clock, and how far the wall clock was ahead of it then.
-Moment: TypeAlias = tuple[float, float]
+type Moment = tuple[float, float]
 
 
 class Grant:

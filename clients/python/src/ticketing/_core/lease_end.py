@@ -1,7 +1,5 @@
 """Tells a program that a lease has ended."""
 
-from __future__ import annotations
-
 import threading
 import time
 from collections.abc import Callable

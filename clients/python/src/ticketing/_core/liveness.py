@@ -1,7 +1,5 @@
 """Finds connections that have gone silent, without I/O. BEHAVIOUR.md, "Silent connections"."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from .timers import Timers

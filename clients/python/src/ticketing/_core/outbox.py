@@ -1,11 +1,6 @@
 """The I/O that an engine asks of its backend."""
 
-from __future__ import annotations
-
 from enum import Enum
-from typing import Generic, TypeVar
-
-C = TypeVar("C")
 
 
 class Action(Enum):
@@ -16,7 +11,7 @@ class Action(Enum):
     LOOK_UP = 2
 
 
-class Outbox(Generic[C]):
+class Outbox[C]:
     """Queued actions and writes for connections of type C. Actions come before writes."""
 
     __slots__ = ("_actions", "_writable")

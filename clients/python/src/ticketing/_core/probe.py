@@ -1,7 +1,5 @@
 """Probes, which show that waiting acquires are not granted yet. BEHAVIOUR.md, "Lease"."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from .. import _wire as wire

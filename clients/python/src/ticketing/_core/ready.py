@@ -1,7 +1,5 @@
 """Waits for a usable connection, without I/O."""
 
-from __future__ import annotations
-
 from .._errors import CancelledError, TicketingError
 from .request import Promise
 from .router import Router

@@ -3,8 +3,6 @@
 They don't name the server's address, because the error or the event that carries them does.
 """
 
-from __future__ import annotations
-
 import ssl
 from typing import Final
 

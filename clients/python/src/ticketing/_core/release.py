@@ -1,7 +1,5 @@
 """A release, and the callers that wait for it. BEHAVIOUR.md, "Release"."""
 
-from __future__ import annotations
-
 from contextvars import Context
 from typing import Protocol
 

@@ -4,9 +4,7 @@ A request waits in the queue of a connection, then it is sent in the connection'
 is answered. It counts as sent before its first byte is passed to the socket.
 """
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING, Protocol, TypeVar
+from typing import TYPE_CHECKING, Protocol
 
 from .. import _wire as wire
 from .._limits import Timing
@@ -17,16 +15,13 @@ if TYPE_CHECKING:
     from .session import Session
 
 
-T_contra = TypeVar("T_contra", contravariant=True)
-
-
-class Promise(Protocol[T_contra]):
+class Promise[T](Protocol):
     """An object that receives the outcome of a call. An asyncio.Future is one example."""
 
     def done(self) -> bool:
         """Whether the caller has stopped waiting for the outcome."""
 
-    def set_result(self, result: T_contra, /) -> None:
+    def set_result(self, result: T, /) -> None:
         """Pass the outcome to the caller."""
 
 

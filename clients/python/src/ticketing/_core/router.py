@@ -1,7 +1,5 @@
 """Chooses a request's connection, or explains why none is usable. BEHAVIOUR.md, "Connections"."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from operator import attrgetter
 from typing import Final, Protocol

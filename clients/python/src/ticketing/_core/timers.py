@@ -1,7 +1,5 @@
 """An engine's clocks and timers."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from math import inf
 from typing import Final, NamedTuple, Protocol

@@ -1,7 +1,5 @@
 """Keeps a long wait from trying a refused token for days. BEHAVIOUR.md, "Long waits"."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable
 from typing import Final

@@ -1,7 +1,5 @@
 """Warns of an outage during a long wait. BEHAVIOUR.md, "A long wait that no server takes"."""
 
-from __future__ import annotations
-
 import logging
 from math import inf
 

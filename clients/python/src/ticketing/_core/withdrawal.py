@@ -1,7 +1,5 @@
 """Withdrawals, which end acquires that were sent but not answered. BEHAVIOUR.md, "Withdrawal"."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Protocol
 
