@@ -87,8 +87,8 @@ test("redlock's endless retry warns of a full server", PATIENT, async (t) => {
 });
 
 test("a handler that throws or never finishes disturbs neither the wait nor a hold", PATIENT, async (t) => {
-  const thrown: unknown[] = [];
-  process.setUncaughtExceptionCaptureCallback((error) => thrown.push(error));
+  const thrown: Error[] = [];
+  process.setUncaughtExceptionCaptureCallback((error) => thrown.push(error as Error));
   t.after(() => process.setUncaughtExceptionCaptureCallback(null));
   // eslint-disable-next-line @typescript-eslint/no-misused-promises
   process.once("warning", () => new Promise(() => undefined));
