@@ -121,7 +121,7 @@ def hold(addresses: list[str], identity: Variables, lease_seconds: int) -> dict[
     held = []
     for keys in HELD + LONG_HOLDS:
         is_long = keys in LONG_HOLDS
-        terms = times | {"hold_max": HOLD_SECONDS_MAX if is_long else None}
+        terms: dict[str, Any] = times | {"hold_max": HOLD_SECONDS_MAX if is_long else None}
         is_set = len(keys) > 1
         ticket = broker.acquire_set(keys, **terms) if is_set else broker.acquire(keys[0], **terms)
         kept.append(ticket)
