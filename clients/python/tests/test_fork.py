@@ -182,8 +182,8 @@ def test_a_program_that_forks(case: str, ticketing_server: DevServer) -> None:
 
 @pytest.mark.skipif(sys.platform != "linux", reason="only Linux lists a process's threads")
 @pytest.mark.ticketing(tls=True)
-def test_a_fork_after_close_waits_until_the_thread_is_gone(ticketing_server: DevServer) -> None:
-    run_program(FORKING, "fork_waits_for_the_exit_of_a_closed_brokers_thread")
+def test_a_fork_after_a_look_up_waits_until_the_thread_is_gone(ticketing_server: DevServer) -> None:
+    run_program(FORKING, "fork_waits_for_the_exit_of_a_look_ups_thread")
 
 
 def test_a_greenlet_that_survives_the_fork_does_nothing_there(ticketing_server: DevServer) -> None:

@@ -18,7 +18,8 @@ from typing import Any
 
 import ticketing
 from ticketing import Broker, ClosedError, Listener, Ticket
-from ticketing._backends import fork
+from ticketing._backends import fork, resolver
+from ticketing._config.settings import Address
 
 PATIENCE = 20
 
@@ -167,20 +168,20 @@ def fork_waits_for_a_step_of_tls() -> None:
         in_fork(lambda: under_way and print("a step was under way"))
 
 
-def fork_waits_for_the_exit_of_a_closed_brokers_thread() -> None:
+def fork_waits_for_the_exit_of_a_look_ups_thread() -> None:
     # Like OpenSSL's clean-up, this destructor runs after Python has finished with the thread.
     libc = ctypes.CDLL(None)
     key = ctypes.c_uint()
     assert libc.pthread_key_create(ctypes.byref(key), libc.usleep) == 0
     threads = []
 
-    class SlowExit(Listener):
-        def connected(self, address: str) -> None:
-            libc.pthread_setspecific(key, ctypes.c_void_p(300_000))
-            threads.append(threading.get_native_id())
+    def exit_slowly(_found: object) -> None:
+        libc.pthread_setspecific(key, ctypes.c_void_p(300_000))
+        threads.append(threading.get_native_id())
 
-    with Broker.from_env(listener=SlowExit()) as closed:
-        closed.ready(PATIENCE)
+    resolver.look_up(Address("localhost", 1), exit_slowly)
+    while any(thread.name == "ticketing-names" for thread in threading.enumerate()):
+        time.sleep(0.001)
 
     if (child := os.fork()) == 0:
         os._exit(0)
