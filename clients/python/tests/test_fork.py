@@ -1,7 +1,5 @@
 """A blocking broker works in a fork, and nothing in a fork affects the parent's locks."""
 
-from __future__ import annotations
-
 import os
 import ssl
 import subprocess
@@ -87,7 +85,7 @@ loop.close()
 
 @pytest.mark.parametrize("script", [BLOCKING, ASYNCIO], ids=["blocking", "asyncio"])
 def test_a_fork_sends_nothing_about_the_locks_of_its_parent(script: str) -> None:
-    # From Python 3.12, fork warns if there are threads.
+    # fork() warns if there are threads.
     command = [sys.executable, "-W", "error", "-W", "ignore::DeprecationWarning"]
     with (
         serve() as server,
@@ -184,8 +182,8 @@ def test_a_program_that_forks(case: str, ticketing_server: DevServer) -> None:
 
 @pytest.mark.skipif(sys.platform != "linux", reason="only Linux lists a process's threads")
 @pytest.mark.ticketing(tls=True)
-def test_a_fork_after_close_waits_until_the_thread_is_gone(ticketing_server: DevServer) -> None:
-    run_program(FORKING, "fork_waits_for_the_exit_of_a_closed_brokers_thread")
+def test_a_fork_after_a_look_up_waits_until_the_thread_is_gone(ticketing_server: DevServer) -> None:
+    run_program(FORKING, "fork_waits_for_the_exit_of_a_look_ups_thread")
 
 
 def test_a_greenlet_that_survives_the_fork_does_nothing_there(ticketing_server: DevServer) -> None:
