@@ -26,11 +26,18 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-go@v7
         with:
-          go-version: "1.26"
+          go-version: "1.27"
           cache: false
       - uses: actions/setup-node@v7
         with:
           node-version: "26"
+      - uses: actions/setup-python@v7
+        with:
+          python-version: "3.15"
+      - uses: actions/setup-java@v5
+        with:
+          distribution: temurin
+          java-version: "25"
       - uses: mamba-org/setup-micromamba@v3
         with:
           init-shell: none
@@ -38,6 +45,7 @@ jobs:
         run: git config --global --add safe.directory '*'
       - name: Keep Maven's files in the runner's HOME, which Java ignores
         run: mkdir -p ~/.m2 && ln -s ~/.m2 ~root/.m2
+      - run: .ci/hosted/toolchains.sh
       - name: Check that the tag has the version of packaging/project.toml
         if: github.ref_type == 'tag'
         run: grep --fixed-strings --line-regexp "version = \"${GITHUB_REF_NAME#v}\"" packaging/project.toml
