@@ -1,5 +1,4 @@
-//! Turns the bytes of a file into text. A file is UTF-8 unless it begins with the byte order mark
-//! of UTF-16.
+//! Turns the bytes of a file into text. Files are UTF-8.
 
 use crate::text::lines;
 use std::borrow::Cow;
@@ -9,58 +8,32 @@ use std::char::REPLACEMENT_CHARACTER;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum TextFault {
-    /// The file begins as UTF-16, but does not end that way.
-    #[error(
-        "the file begins as UTF-16 but does not end that way, probably because UTF-8 was appended \
-         to it; write the whole file again as UTF-8"
-    )]
-    MixedEncodings,
     /// The file contains a NUL character.
     #[error(
-        "found a NUL byte, so the file is binary or has UTF-16 text without a byte order mark, as \
-         PowerShell's >> appends it; write the whole file again as UTF-8 text"
+        "found a NUL byte, so the file is binary or has UTF-16 text, as PowerShell's >> appends \
+         it; write the whole file again as UTF-8 text"
     )]
     Nul,
-    /// A value contains bytes that are not valid in the file's encoding.
-    #[error("not valid UTF-8 or UTF-16; use only text, and save the file as UTF-8")]
+    /// A value contains bytes that are not valid UTF-8.
+    #[error("not valid UTF-8; use only text, and save the file as UTF-8")]
     Undecodable,
+    /// The file begins with the byte order mark of UTF-16.
+    #[error(
+        "the file is UTF-16; save it as UTF-8, for example in PowerShell with (Get-Content FILE) | \
+         Set-Content -Encoding utf8 FILE"
+    )]
+    Utf16,
 }
 
-/// The byte order of a UTF-16 file.
-#[derive(Clone, Copy, Debug)]
-pub struct Utf16(fn([u8; 2]) -> u16);
-
-impl Utf16 {
-    /// Returns the byte order that the mark at the `start` of a file announces, and the bytes after
-    /// the mark. `None` means that the file is UTF-8.
-    pub fn split_mark(start: &[u8]) -> Option<(Self, &[u8])> {
-        match start {
-            [0xff, 0xfe, rest @ ..] => Some((Self(u16::from_le_bytes), rest)),
-            [0xfe, 0xff, rest @ ..] => Some((Self(u16::from_be_bytes), rest)),
-            _ => None,
-        }
-    }
-
-    /// Decodes `bytes`, apart from an odd last one. `None` stands for an unpaired surrogate.
-    pub fn characters(self, bytes: &[u8]) -> impl Iterator<Item = Option<char>> {
-        let units = bytes.as_chunks().0.iter().copied().map(self.0);
-        char::decode_utf16(units).map(Result::ok)
-    }
-
-    /// Whether `bytes` end with the first half of a surrogate pair.
-    pub fn ends_within_character(self, bytes: &[u8]) -> bool {
-        self.last_unit(bytes).is_some_and(|unit| (0xd800..0xdc00).contains(&unit))
-    }
-
-    /// Whether the last `bytes` of a file end with half a code unit, or with the one-byte line feed
-    /// of UTF-8. Appended UTF-8 would otherwise pass for Chinese characters.
-    pub fn has_foreign_end(self, bytes: &[u8]) -> bool {
-        !bytes.len().is_multiple_of(2)
-            || bytes.ends_with(b"\n") && self.last_unit(bytes) != Some(b'\n'.into())
-    }
-
-    fn last_unit(self, bytes: &[u8]) -> Option<u16> {
-        bytes.last_chunk().copied().map(self.0)
+/// Checks the first bytes of a file. Looking for a NUL isn't enough, because an empty UTF-16 file
+/// has none, and its mark would spoil the first line that is appended to it.
+///
+/// # Errors
+/// Fails if the file begins with the byte order mark of UTF-16.
+pub fn check_mark(start: &[u8]) -> Result<(), TextFault> {
+    match start {
+        [0xff, 0xfe, ..] | [0xfe, 0xff, ..] => Err(TextFault::Utf16),
+        _ => Ok(()),
     }
 }
 
@@ -69,21 +42,13 @@ impl Utf16 {
 /// because `$(cat FILE)` makes it a part of a client's token.
 ///
 /// # Errors
-/// Fails if the file contains a NUL or mixes encodings, and gives the line number, starting at 1.
+/// Fails if the file is UTF-16 or contains a NUL, and gives the line number, starting at 1.
 pub fn decode(content: &[u8]) -> Result<Cow<'_, str>, (usize, TextFault)> {
-    let utf16 = Utf16::split_mark(content);
-    let text = match utf16 {
-        Some((order, bytes)) => {
-            order.characters(bytes).map(|each| each.unwrap_or(REPLACEMENT_CHARACTER)).collect()
-        }
-        None => String::from_utf8_lossy(content),
-    };
+    check_mark(content).map_err(|fault| (1, fault))?;
 
+    let text = String::from_utf8_lossy(content);
     if let Some(index) = lines(&text).position(|line| line.contains('\0')) {
         return Err((index + 1, TextFault::Nul));
-    }
-    if utf16.is_some_and(|(order, bytes)| order.has_foreign_end(bytes)) {
-        return Err((lines(&text).count().max(1), TextFault::MixedEncodings));
     }
     Ok(text)
 }
@@ -108,34 +73,25 @@ mod tests {
     }
 
     #[test]
-    fn only_a_mark_makes_a_file_utf16() {
+    fn utf16_is_refused_in_any_part_of_a_file() {
         assert_eq!(decode(TEXT.as_bytes()), Ok(TEXT.into()));
         for order in ORDERS {
-            assert_eq!(decode(&utf16(&format!("\u{feff}{TEXT}"), order)), Ok(TEXT.into()));
-            assert_eq!(decode(&utf16("\u{feff}", order)), Ok("".into()));
-            assert_eq!(decode(&utf16("ascii", order)), Err((1, TextFault::Nul)));
-        }
-    }
-
-    #[test]
-    fn text_that_was_appended_in_the_other_encoding_is_refused() {
-        for order in ORDERS {
-            let appended = [TEXT.as_bytes(), &utf16("A=1\r\n", order)].concat();
-            assert_eq!(decode(&appended), Err((3, TextFault::Nul)));
-
-            for line in ["A=1", "A=1\n", "A=1\r\n", "A=12\r\n"] {
-                let appended = [utf16(&format!("\u{feff}{TEXT}"), order), line.into()].concat();
-                assert_eq!(decode(&appended), Err((3, TextFault::MixedEncodings)), "{line}");
+            let (mark, line) = (utf16("\u{feff}", order), utf16("A=1\r\n", order));
+            for (parts, expected) in [
+                ([&mark[..], &line], (1, TextFault::Utf16)),
+                ([&mark, b"A=1\n"], (1, TextFault::Utf16)),
+                ([b"", &line], (1, TextFault::Nul)),
+                ([TEXT.as_bytes(), &line], (3, TextFault::Nul)),
+            ] {
+                assert_eq!(decode(&parts.concat()), Err(expected));
             }
         }
     }
 
     #[test]
     fn undecodable_bytes_only_spoil_their_own_line() {
-        for content in [&b"a\xe4\nb"[..], b"\xff\xfea\0\0\xd8\n\0b\0"] {
-            let text = decode(content).expect("no NUL");
-            let checked: Vec<_> = lines(&text).map(check_decoded).collect();
-            assert_eq!(checked, [Err(TextFault::Undecodable), Ok(())]);
-        }
+        let text = decode(b"a\xe4\nb").expect("no NUL");
+        let checked: Vec<_> = lines(&text).map(check_decoded).collect();
+        assert_eq!(checked, [Err(TextFault::Undecodable), Ok(())]);
     }
 }

@@ -45,6 +45,12 @@ pub enum TokenError {
     /// The token file is empty or has only blank lines.
     #[error("token file {} is empty; add one token per line", visible_path(path))]
     FileEmpty { path: PathBuf },
+    /// The token file cannot be found. Its path is left out, because it may be the token itself.
+    #[error(
+        "{setting}: the token file cannot be read: {reason}; set it to the path of a file, not to \
+         the token itself (a relative path starts from the working directory)"
+    )]
+    FileMissing { setting: String, reason: String },
     /// The token file, or a token in it, is not text.
     #[error("token file {}: line {line}: {fault}", visible_path(path))]
     FileNotText {
@@ -60,7 +66,7 @@ pub enum TokenError {
         visible_path(path)
     )]
     FileTooLarge { path: PathBuf },
-    /// The token file cannot be read.
+    /// The token file exists, but cannot be read.
     #[error(
         "token file {} cannot be read: {reason}; check the path and its permissions (a relative \
          path starts from the working directory)",

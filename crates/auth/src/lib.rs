@@ -42,7 +42,7 @@ mod x509;
 pub use cluster_id::{BOOTSTRAP_WINDOW_SECONDS, ClusterId, ClusterIdFault};
 #[cfg(feature = "duration")]
 pub use duration::parse_duration;
-pub use encoding::{TextFault, Utf16, check_decoded, decode};
+pub use encoding::{TextFault, check_decoded, check_mark, decode};
 pub use error::{TokenError, TokenFault};
 pub use identity::{SINGLE_FINGERPRINT, operator_fingerprint};
 pub use limits::{
@@ -61,6 +61,6 @@ pub use token_set::TokenSet;
 pub use trust::{Overreach, Trust};
 pub use unfilled::{has_placeholder, is_unfilled_token};
 pub use url::{is_url, without_url_tokens};
-pub use visible::{excerpt, path_warning, visible, visible_path};
+pub use visible::{excerpt, path_warning, token_path_warning, visible, visible_path};
 #[cfg(feature = "certificates")]
 pub use x509::{CertificateFields, Presenter};

@@ -34,12 +34,12 @@ impl TokenSet {
     }
 
     /// Reads the tokens from a file with one token per line, in order. Blank lines and lines
-    /// that begin with `#` are skipped.
+    /// that begin with `#` are skipped. A file that doesn't exist is named by its `setting`.
     ///
     /// # Errors
     /// Fails if the file cannot be read, is empty or too large, or contains an invalid token.
-    pub fn from_file(path: &Path) -> Result<Self, TokenError> {
-        TokenList::from_file(path).map(Self::new)
+    pub fn from_file(setting: &str, path: &Path) -> Result<Self, TokenError> {
+        TokenList::from_file(setting, path).map(Self::new)
     }
 
     /// Like [`Self::from_file`], for content that was already read.
@@ -237,18 +237,18 @@ mod tests {
         let directory = tempfile::tempdir().expect("a directory");
         let path = directory.path().join("token");
         std::fs::write(&path, format!("{FIRST}\n{SECOND}\n")).expect("written");
-        assert!(TokenSet::from_file(&path).is_ok());
+        assert!(TokenSet::from_file("FILE", &path).is_ok());
 
         let longest = format!("{}\n", "x".repeat(crate::TOKEN_SIZE_BYTES_MAX));
         std::fs::write(&path, longest.repeat(TOKEN_COUNT_MAX)).expect("written");
-        assert!(TokenSet::from_file(&path).is_ok());
+        assert!(TokenSet::from_file("FILE", &path).is_ok());
         std::fs::write(&path, vec![b'x'; TOKEN_FILE_SIZE_BYTES_MAX + 9]).expect("written");
-        let error = TokenSet::from_file(&path).expect_err("too large");
+        let error = TokenSet::from_file("FILE", &path).expect_err("too large");
         assert_eq!(error, TokenError::FileTooLarge { path: path.clone() });
 
         std::fs::remove_file(&path).expect("removed");
-        let error = TokenSet::from_file(&path).expect_err("missing").to_string();
-        assert!(error.contains("cannot be read"), "{error}");
-        assert!(error.contains("check the path and its permissions"), "{error}");
+        let error = TokenSet::from_file("FILE", &path).expect_err("missing").to_string();
+        assert!(error.starts_with("FILE: the token file cannot be read"), "{error}");
+        assert!(!error.contains(&*path.to_string_lossy()), "{error}");
     }
 }

@@ -7,7 +7,9 @@ use clap::{Args, ValueEnum};
 use std::env::{self, VarError};
 use std::io::{self, IsTerminal};
 use std::path::PathBuf;
-use ticketing_auth::{TokenSet, bare, is_url, path_warning, visible_path, without_url_tokens};
+use ticketing_auth::{
+    TokenSet, bare, is_url, path_warning, token_path_warning, visible_path, without_url_tokens,
+};
 use ticketing_client::{
     Broker, BrokerBuilder, COLON_ADVICE, Error, Hindrance, MISSING_TOKEN_ADVICE,
     SLOW_NETWORK_ADVICE, Tls, split_addresses, url_paths, url_without_token,
@@ -113,13 +115,13 @@ impl Settings {
         }
 
         let (url_token_file, url_ca) = self.url.as_deref().map(url_paths).unwrap_or_default();
-        for (name, path) in [
-            ("--token-file", &self.token_file),
-            ("--tls-ca", &self.tls_ca),
-            ("token_file in the URL", &url_token_file),
-            ("ca in the URL", &url_ca),
+        for (name, warning) in [
+            ("--token-file", self.token_file.as_deref().and_then(token_path_warning)),
+            ("--tls-ca", self.tls_ca.as_deref().and_then(path_warning)),
+            ("token_file in the URL", url_token_file.as_deref().and_then(token_path_warning)),
+            ("ca in the URL", url_ca.as_deref().and_then(path_warning)),
         ] {
-            if let Some(warning) = path.as_deref().and_then(path_warning) {
+            if let Some(warning) = warning {
                 messages.say(format_args!("warning: {name}: {warning}"));
             }
         }
@@ -160,7 +162,9 @@ impl Settings {
         }
 
         let tokens = match (tokens?, url_token_file) {
-            (None, Some(path)) => Some(TokenSet::from_file(&path).map_err(usage)?),
+            (None, Some(path)) => {
+                Some(TokenSet::from_file("token_file in the URL", &path).map_err(usage)?)
+            }
             (tokens, _) => tokens,
         };
         if let Some(tokens) = tokens {
@@ -221,7 +225,9 @@ impl Settings {
     fn tokens(&self) -> Result<Option<TokenSet>, Failure> {
         let tokens = match (env::var(TOKEN_VARIABLE), &self.token_file) {
             (Err(VarError::NotPresent), None) => return Ok(None),
-            (Err(VarError::NotPresent), Some(path)) => TokenSet::from_file(path),
+            (Err(VarError::NotPresent), Some(path)) => {
+                TokenSet::from_file("--token-file (TICKETING_TOKEN_FILE)", path)
+            }
             (Ok(token), None) => TokenSet::from_value(TOKEN_VARIABLE, &token),
             (Err(VarError::NotUnicode(_)), None) => {
                 let remedy = "correct its value, or use --token-file";

@@ -13,6 +13,7 @@ const BOM: &str = "\u{feff}";
 const SHORT: &str = "s3cr3t-01234567";
 /// Parts of the errors about files that are not text.
 const NUL: &str = "line 1: found a NUL byte";
+const UTF16: &str = "line 1: the file is UTF-16";
 const UNDECODABLE: &str = "line 1: not valid UTF-8";
 /// The outcome of a file that a client refuses.
 const REJECT: &str = "reject";
@@ -69,17 +70,6 @@ impl Case {
         Self { client_outcomes: vec![hex(token.as_ref())], ..self }
     }
 
-    /// Allows a client that only reads text to refuse the file.
-    fn binary(mut self) -> Self {
-        self.client_outcomes.push(REJECT.into());
-        self
-    }
-
-    /// A file that is not text. The server refuses it, but a client may find this token in it.
-    fn not_text(self, token: impl AsRef<[u8]>, cause: &'static str) -> Self {
-        self.client_uses(token).binary().says(cause)
-    }
-
     fn not_for_clients(self) -> Self {
         Self { client_outcomes: vec![], ..self }
     }
@@ -116,12 +106,12 @@ fn lines() -> Vec<Case> {
             "Latin-1 before a comment",
             [b"\xa0 # ge\xe4ndert am Montag\n", NEW.as_bytes()].concat(),
         )
-        .not_text(NEW, UNDECODABLE),
+        .says(UNDECODABLE),
         one("a token after #", format!("{NEW}\n#{OLD}\n")).says("line 2: it begins with #"),
         file("only a comment", "  # the production token\n").says("line 1: the line begins with #"),
         file("empty", "").says("is empty"),
         file("only a BOM and blank lines", format!("{BOM}\r\n \r\n")).says("is empty"),
-        file("only blanks, as long as a token", &blanks).says("is empty").client_uses(&blanks),
+        file("only blanks, as long as a token", &blanks).says("is empty"),
         file("a short line", format!("{NEW}\r\n\r\n short \r\n"))
             .says("line 3: the token has 5")
             .client_uses(NEW),
@@ -175,35 +165,30 @@ fn surroundings() -> Vec<Case> {
 fn encodings() -> Vec<Case> {
     let little = |text: String| utf16(&text, u16::to_le_bytes);
     let big = |text: String| utf16(&text, u16::to_be_bytes);
-    let (marked, unmarked) = (little(format!("{BOM}{NEW}")), little(NEW.into()));
     let random: Vec<u8> = (0x80..0x90).collect();
-    let marked_random = [&[0xff, 0xfe, 0x80, 0xdc], &random[..]].concat();
+    let around = |before: &[u8], after: &[u8]| [before, NEW.as_bytes(), after].concat();
     vec![
-        file("UTF-16 from PowerShell", little(format!("{BOM}{NEW}\r\n"))).gives(NEW),
-        file("UTF-16BE", big(format!("{BOM}{NEW}\r\n{OLD}\r\n"))).gives(NEW).gives(OLD),
-        file("UTF-16 without a line end", &marked).gives(NEW),
-        file("UTF-16 without a BOM", &unmarked).not_text(&unmarked, NUL),
-        file("a comment in UTF-16", big(format!("{BOM}# the production token\n{NEW}\n")))
-            .gives(NEW),
-        file("a comment in Latin-1", [b" # ge\xe4ndert\n", NEW.as_bytes()].concat())
-            .gives(NEW)
-            .not_for_clients(),
-        file("random bytes", &random).not_text(&random, UNDECODABLE),
-        file("random bytes that begin like UTF-16", marked_random)
-            .says(UNDECODABLE)
-            .not_for_clients(),
+        file("UTF-16 from PowerShell", little(format!("{BOM}{NEW}\r\n"))).says(UTF16),
+        file("UTF-16BE", big(format!("{BOM}{NEW}\r\n{OLD}\r\n"))).says(UTF16),
+        file("UTF-16 without a BOM", little(NEW.into())).says(NUL),
+        file("UTF-16 without a zero byte", little(format!("{BOM}{}", "\u{9501}".repeat(16))))
+            .says(UTF16),
         file(
             "UTF-16 appended to UTF-8",
             [format!("{NEW}\n").into(), little(format!("{OLD}\r\n"))].concat(),
         )
-        .says("line 2: found a NUL byte")
-        .not_for_clients(),
+        .says("line 2: found a NUL byte"),
         file(
-            "UTF-8 appended to UTF-16",
-            [little(format!("{BOM}{NEW}\r\n")), format!("{OLD}\n").into()].concat(),
+            "UTF-8 appended to UTF-16, without a line end",
+            [little(format!("{BOM}{NEW}\r\n")), format!("{OLD}1").into()].concat(),
         )
-        .says("line 2: the file begins as UTF-16")
-        .not_for_clients(),
+        .says(UTF16),
+        file("UTF-8 appended to an empty UTF-16 file", around(b"\xff\xfe# new\n", b"")).says(UTF16),
+        file("a comment in Latin-1", around(b" # ge\xe4ndert\n", b"\n# \xe4")).gives(NEW),
+        file("a BOM before a comment in Latin-1", around(b"\xef\xbb\xbf# \xe4\n", b"")).gives(NEW),
+        file("a token in Latin-1", around(b"", b"\xe4\n")).says(UNDECODABLE),
+        file("random bytes", &random).says(UNDECODABLE),
+        file("a zero byte", format!("{NEW}\0")).says(NUL),
     ]
 }
 
@@ -212,12 +197,7 @@ fn limits_of_cleaning() -> Vec<Case> {
     let cleaned =
         |note, line: String| file(note, &line).gives(&line).or(NEW).says("both the exact");
     let literal = |note, line: String| file(note, &line).gives(&line).says("use a longer token");
-    let binary = |note, line: &[u8]| file(note, line).not_text(line, UNDECODABLE);
-    let wide = |text: String| utf16(&format!("{BOM}{text}\r\n"), u16::to_le_bytes);
-    let latin = [NEW.as_bytes(), b"\xe4"].concat();
-    let padded = [BOM.as_bytes(), b" ", &latin, b"\t\x0c"].concat();
     let blanks = "\u{a0}".repeat(8);
-    let with_zero = format!("\x01{NEW}\0");
     vec![
         cleaned("single curly quotes", format!("\u{2018}{NEW}\u{2019}")),
         cleaned("blanks on both sides of quotes", format!("\u{200b}\"\u{a0}{NEW} \"\u{e0001}")),
@@ -234,21 +214,8 @@ fn limits_of_cleaning() -> Vec<Case> {
         literal("too short without its no-break space", format!("{SHORT}\u{a0}")),
         literal("too short without its curly quotes", format!("\u{201c}{SHORT}\u{201d}")),
         literal("too short without its BOM", format!("{BOM}{SHORT}")),
-        file("only no-break spaces, as long as a token", &blanks)
-            .says("is empty")
-            .client_uses(&blanks),
+        file("only no-break spaces, as long as a token", &blanks).says("is empty"),
         file("too short in both forms", "\u{201c}s3cr3t\u{201d}").says("has 6 bytes"),
-        file("curly quotes in UTF-16", wide(format!("\u{201c}{NEW}\u{201d}")))
-            .gives(format!("\u{201c}{NEW}\u{201d}"))
-            .or(NEW)
-            .says("both the exact"),
-        file("too short without its no-break space, in UTF-16", wide(format!("{SHORT}\u{a0}")))
-            .gives(format!("{SHORT}\u{a0}"))
-            .says("use a longer token"),
-        binary("bytes between blanks", &[b"\x0b", &latin[..], "\u{a0}".as_bytes()].concat()),
-        binary("bytes in quotes", &[b"\"", &latin[..], b"\""].concat()),
-        file("bytes in white space", &padded).not_text(&latin, UNDECODABLE),
-        file("a zero byte", &with_zero).not_text(&with_zero, NUL),
         variable("only blanks, as long as a token", " ".repeat(20)).says("the token is empty"),
     ]
 }

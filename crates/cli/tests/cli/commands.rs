@@ -232,7 +232,7 @@ async fn usage_errors_exit_with_64_and_help_with_0() {
         (&["lock", "k", "--lease", "1500ms", "--", "true"], "whole seconds"),
         (&["lock", "k", "--lease", "251s", "--", "true"], "250"),
         (&["lock", "k", "--lease", "1s", "--grace", "1s", "--", "true"], "--lease"),
-        (&["lock", "k", "--token-file", "/no/such/file", "--", "true"], "/no/such/file"),
+        (&["lock", "k", "--token-file", "/no/such/file", "--", "true"], "--token-file"),
         (&["ping", "--fingerprint", "abc"], "64 hexadecimal digits"),
     ];
     for (arguments, text) in cases {

@@ -63,8 +63,8 @@ async fn a_path_is_used_as_it_is_and_shown_with_its_invisible_characters() {
     fs::write(directory.path().join("plain"), TOKEN).expect("written");
     for (flag, path, expected, shown) in [
         ("--token-file", "odd\r", 0, r"warning: --token-file: the path odd\r has"),
-        ("--token-file", "plain\r", 64, r"token file plain\r cannot be read"),
-        ("--token-file", "plain ", 64, r#"token file "plain " cannot be read"#),
+        ("--token-file", "plain\r", 64, "--token-file: the path has invisible characters"),
+        ("--token-file", "plain ", 64, "the path begins or ends with a space"),
         ("--tls-ca", "\u{feff}ca.pem", 64, r"TLS CA file \u{feff}ca.pem: No such file"),
     ] {
         let mut command = lock(servers.address, &[flag, path]);
@@ -160,25 +160,33 @@ async fn a_secret_that_was_given_as_a_path_is_hidden() {
     let servers = Servers::start(ONE).await;
     let pem = "-----BEGIN PRIVATE KEY-----\ns3cr3t\n-----END PRIVATE KEY-----";
     let base64 = "LS0tLS1CRUdJTiBQUklWQVRFIEtFWS0tLS0tCnMzY3IzdAotLS0tLUVORCBQUklWQVRFIEtFWS0tLS0t";
-    let token = "5f0c9be1".repeat(8);
+    let (long, in_directory) = ("s3cr3t".repeat(1000), "k8Qz/s3cr3t");
+    let uuid = "0b5a94e0-7c1f-4d92-b7e6-0a8539f2c41d";
+    let keys = [(pem, "s3cr3t"), (base64, "MzY3IzdA")];
+    let tokens = [&long, in_directory, "'s3cr3t'"].map(|it| (it, "s3cr3t"));
+    let all = [&keys[..], &tokens, &[(uuid, "0b5a94e0")]].concat();
 
-    let tokens = [&token[..], &token[..32], "5f0c9be1Vk3mQ9xTz7LpWg=="].map(|it| (it, "5f0c9be1"));
-    for (secret, part) in [(pem, "s3cr3t"), (base64, "MzY3IzdA")].into_iter().chain(tokens) {
-        for (flag, variable, parameter) in [
-            ("--token-file", "TICKETING_TOKEN_FILE", "token_file"),
-            ("--tls-ca", "TICKETING_TLS_CA", "ca"),
-        ] {
+    // The parser takes PEM text for another flag.
+    let shown = output(lock(servers.address, &["--tls-ca", pem])).await;
+    assert!(code(&shown) == 64 && !stderr(&shown).contains("s3cr3t"), "{shown:?}");
+
+    for (flag, variable, parameter, secrets, says) in [
+        ("--token-file", "TICKETING_TOKEN_FILE", "token_file", &all[..], "cannot be read"),
+        ("--tls-ca", "TICKETING_TLS_CA", "ca", &keys, "a path is expected"),
+    ] {
+        for &(secret, part) in secrets {
             let escaped = secret.replace(' ', "%20").replace('\n', "%0A");
             let url = format!("ticketings://{}?{parameter}={escaped}", servers.address);
             let in_url = lock(servers.address, &["--url", &url]);
             let mut in_variable = lock(servers.address, &[]);
             in_variable.env(variable, secret);
+            let in_flag = lock(servers.address, &[&format!("{flag}={secret}")]);
 
-            for command in [in_variable, in_url, lock(servers.address, &[flag, secret])] {
+            for command in [in_variable, in_url, in_flag] {
                 let output = output(command).await;
                 let shown = stderr(&output);
                 assert_eq!(code(&output), 64, "{shown}");
-                assert!(shown.contains("a path is expected") && !shown.contains(part), "{shown}");
+                assert!(shown.contains(says) && !shown.contains(part), "{shown}");
             }
         }
     }

@@ -4,6 +4,7 @@ use crate::config::address::Address;
 use crate::config::domain::Fingerprint;
 use crate::config::tls::Tls;
 use crate::error::Error;
+use std::fmt;
 use std::path::PathBuf;
 use ticketing_auth::{ClientToken, TokenFault, TokenSet};
 
@@ -20,7 +21,7 @@ pub(crate) struct Settings {
 }
 
 /// The source of the token. [`ClientToken`] does not keep the token's bytes.
-#[derive(Clone, Debug)]
+#[derive(Clone)]
 pub(crate) enum TokenSource {
     File(PathBuf),
     Read(TokenSet),
@@ -71,6 +72,13 @@ pub(crate) const FLAGS: Names = Names {
     tls_ca: "--tls-ca (TICKETING_TLS_CA)",
     tls_server_name: "--tls-server-name (TICKETING_TLS_SERVER_NAME)",
 };
+
+/// Leaves out the path, which may be a token that was put in the wrong setting.
+impl fmt::Debug for TokenSource {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(if matches!(self, Self::File(_)) { "File(..)" } else { "Token(secret)" })
+    }
+}
 
 impl TokenSource {
     /// Wraps a literal token, removing one trailing line ending in case it was read from a file.

@@ -105,7 +105,7 @@ pub(crate) fn issue(
     let now = unix_milliseconds() / 1_000;
     let ca = match ca_directory {
         // Catch a secret that was passed as the path by mistake. Once a file name is appended,
-        // `visible_path` can no longer recognise a token and hide it from error messages.
+        // `visible_path` can no longer recognise a private key and hide it from error messages.
         Some(path) if is_misplaced_secret(path) => {
             return Err(format!("--authority: {}; pass the CA's directory", visible_path(path)));
         }

@@ -39,7 +39,8 @@ impl UrlFlag {
             |error: ticketing_client::Error| error.to_string().replace(" (TICKETING_URL)", "");
         let mut builder = Broker::builder().url_flag(url).map_err(explain)?;
         if let Some(path) = &settings.operator_token_file {
-            let tokens = TokenSet::from_file(path)?;
+            let tokens =
+                TokenSet::from_file("--operator-token-file (TICKETING_OPERATOR_TOKEN_FILE)", path)?;
             print_warnings(tokens.warnings());
             builder = builder.token_set(tokens);
         }

@@ -53,13 +53,17 @@ fn meaning_for_commands(long: &str) -> Option<&'static str> {
 }
 
 /// Hides a variable's value from the help if it was mistakenly set to a URL, a private key or a
-/// token, or if it has swallowed another setting, which may be a token.
+/// token file that doesn't exist, or if it has swallowed another setting, which may be a token.
 pub(super) fn hide_secrets(command: Command) -> Command {
     command.mut_args(|arg| {
         let is_secret = arg.get_env().and_then(std::env::var_os).is_some_and(|value| {
             // Search the whole value, because a URL may be a later item in a list.
             let text = value.to_string_lossy();
-            text.contains("://") || contains_setting(&text) || is_misplaced_secret(value.as_ref())
+            let is_token_file = arg.get_long().is_some_and(|long| long.ends_with("token-file"));
+            is_token_file && !std::fs::exists(&value).unwrap_or(false)
+                || text.contains("://")
+                || contains_setting(&text)
+                || is_misplaced_secret(value.as_ref())
         });
         if is_secret { arg.hide_env_values(true) } else { arg }
     })

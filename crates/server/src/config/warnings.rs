@@ -3,7 +3,9 @@
 use super::Settings;
 use super::env_syntax::contains_assignment;
 use super::joined::leave_state_dir;
-use ticketing_auth::{Lookalike, TokenList, has_placeholder, path_warning, without_url_tokens};
+use ticketing_auth::{
+    Lookalike, TokenList, has_placeholder, path_warning, token_path_warning, without_url_tokens,
+};
 
 /// How to correct a mistake in the state directory's path.
 fn state_dir_remedy() -> String {
@@ -33,7 +35,8 @@ impl Settings {
                 "TICKETING_STATE_DIR" => &state_dir_remedy(),
                 _ => "set it to the exact path",
             };
-            let found = self.place(name, &path.to_string_lossy()).zip(path_warning(path));
+            let warn = if name.ends_with("TOKEN_FILE") { token_path_warning } else { path_warning };
+            let found = self.place(name, &path.to_string_lossy()).zip(warn(path));
             warnings.extend(found.map(|(place, warning)| format!("{place}: {warning}; {remedy}")));
         }
 
@@ -97,7 +100,9 @@ mod tests {
         let warnings = Settings::parse_from(["server".into()].into_iter().chain(flags)).warnings();
         assert_eq!(warnings.len(), paths.len());
         for variable in paths.iter().filter_map(|arg| arg.get_env()) {
-            let start = format!(r"{}: the path /odd\r has invisible", variable.display());
+            let name = variable.to_string_lossy();
+            let shown = if name.ends_with("TOKEN_FILE") { "" } else { r"/odd\r " };
+            let start = format!("{name}: the path {shown}has invisible");
             assert!(warnings.iter().any(|warning| warning.starts_with(&start)), "{start}");
         }
     }

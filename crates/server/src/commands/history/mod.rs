@@ -9,7 +9,6 @@ mod record;
 mod tests;
 mod time;
 mod timeline;
-mod utf8;
 
 use crate::commands::locks::{json_lines, parse_key};
 use crate::commands::output::{print_list, print_warnings};
@@ -20,7 +19,7 @@ use std::io::{self, BufRead, BufReader, Read};
 use std::num::NonZeroUsize;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
-use ticketing_auth::{visible, visible_path};
+use ticketing_auth::{check_mark, visible, visible_path};
 use time::Time;
 
 /// Longer lines aren't read, to bound memory use. The server's own lines are much shorter.
@@ -126,7 +125,7 @@ impl Content {
                 "has lines from version 0.1.12 that are out of order or from several nodes, so you \
                  will see extra gaps; pass each node's log as a separate file, oldest line first"
             }
-            Self::Binary => "is compressed or is not text; decompress it, or export it as text",
+            Self::Binary => "is compressed, binary or UTF-16; decompress it, or export it as UTF-8",
             Self::NoGrants => {
                 "has no lines about grants; a server only logs them if TICKETING_LOG_GRANTS is \
                  set, and writes them to standard error"
@@ -137,9 +136,11 @@ impl Content {
 
 /// Adds a file's lines to `record`. Also returns how many lines were damaged or too long. Those are
 /// skipped, so they show as gaps.
-fn read(file: impl BufRead, key: &str, record: &mut Record) -> io::Result<(Content, u64)> {
-    let mut file = utf8::as_utf8(file)?;
-    let mut content = Content::of_start(file.fill_buf()?);
+fn read(mut file: impl BufRead, key: &str, record: &mut Record) -> io::Result<(Content, u64)> {
+    let start = file.fill_buf()?;
+    check_mark(start).map_err(io::Error::other)?;
+
+    let mut content = Content::of_start(start);
     let mut numbering = Numbering::default();
     let mut damaged_count = 0;
 

@@ -37,9 +37,6 @@ fn rights(roster: &Roster, token: &str) -> Option<Arc<Rights>> {
 
 #[test]
 fn every_usual_way_to_save_the_file_gives_the_same_rights() {
-    let utf_16 = |to_bytes: fn(u16) -> [u8; 2]| {
-        format!("\u{feff}{CLEAN}").encode_utf16().flat_map(to_bytes).collect::<Vec<_>>()
-    };
     let forms = [
         CLEAN.into(),
         CLEAN.trim_end().into(),
@@ -52,8 +49,6 @@ fn every_usual_way_to_save_the_file_gives_the_same_rights() {
         format!("\u{feff}# a comment\n{CLEAN}").into(),
         [b"# gr\xf6\xdfe\n", CLEAN.as_bytes()].concat(),
         [CLEAN.trim_end().as_bytes(), b" # gr\xf6\xdfe"].concat(),
-        utf_16(u16::to_le_bytes),
-        utf_16(u16::to_be_bytes),
     ];
     for form in forms {
         let read = parse(&form).expect("valid");

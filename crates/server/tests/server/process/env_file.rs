@@ -32,10 +32,9 @@ fn a_server_and_its_commands_read_the_same_file() {
     fs::write(&path, &text).expect("written");
     let server = Server::start_with(&["--env-file", path.to_str().expect("text")], &[]);
     let token = Client::open(server.address()).take(1, "seat", 60).get();
-    let wide: Vec<_> = text.encode_utf16().flat_map(u16::to_le_bytes).collect();
     let release = format!("release seat --env-file b.env --token {token}");
     for line in ["status --env-file a.env", "--env-file=b.env locks", &release] {
-        let ended = run_with([text.as_bytes(), &wide], line, &[("TICKETING_URL", "ticketing://a")]);
+        let ended = run_with([text.as_bytes(); 2], line, &[("TICKETING_URL", "ticketing://a")]);
         assert_eq!((ended.status.code(), &*ended.errors), (Some(0), ""), "{line}");
     }
 }

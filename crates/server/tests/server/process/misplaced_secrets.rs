@@ -89,8 +89,7 @@ fn no_setting_shows_a_secret_that_was_given_as_its_path() {
     assert!(settings.contains(&("tls-key", "TICKETING_TLS_KEY")), "{settings:?}");
 
     let key = new_key();
-    let in_base64 = BASE64_STANDARD.encode(&TOKEN[..32]);
-    for secret in [&key, &BASE64_STANDARD.encode(&key), TOKEN, &TOKEN[..32], &in_base64] {
+    for secret in [&key, &BASE64_STANDARD.encode(&key)] {
         for (long, name) in &settings {
             expect_hidden(&node.run(&[], &[(name, secret)]), secret);
             // The parser takes PEM text for another flag.
@@ -100,11 +99,9 @@ fn no_setting_shows_a_secret_that_was_given_as_its_path() {
             assert!(help.contains(name) && !leaks(&help, secret), "{help}");
         }
 
-        let url = format!("--url=ticketing://{}", node.variables["TICKETING_LISTEN"]);
         for arguments in [
             &["check", &format!("--env-file={secret}")][..],
             &["certificates", "--hosts=localhost", &format!("--authority={secret}")],
-            &["status", &url, &format!("--operator-token-file={secret}")],
         ] {
             expect_hidden(&node.run(arguments, &[]), secret);
         }
@@ -119,10 +116,23 @@ fn no_setting_shows_a_secret_that_was_given_as_its_path() {
 #[test]
 fn a_token_file_that_is_missing_is_named_by_its_setting() {
     let node = Node::new(&["--tls"]);
+    let (quoted, long) = (format!("'{TOKEN}'"), TOKEN.repeat(100));
+    let secrets =
+        [TOKEN, "0b5a94e0-7c1f-4d92-b7e6-0a8539f2c41d", "k8Qz/Tr7oXw2LmP9vBn4", &quoted, &long];
+
+    let url = format!("--url=ticketing://{}", node.variables["TICKETING_LISTEN"]);
+    for secret in secrets {
+        let output = node.run(&["status", &url, &format!("--operator-token-file={secret}")], &[]);
+        assert!(output.contains("--operator-token-file") && !leaks(&output, secret), "{output}");
+    }
+
     for name in
         ["TICKETING_TOKEN_FILE", "TICKETING_PEER_TOKEN_FILE", "TICKETING_OPERATOR_TOKEN_FILE"]
     {
-        for secret in [TOKEN, "0b5a94e0-7c1f-4d92-b7e6-0a8539f2c41d", "k8Qz/Tr7oXw2LmP9vBn4"] {
+        for secret in secrets {
+            let help = node.run(&["--help"], &[(name, secret)]);
+            assert!(help.contains(name) && !leaks(&help, secret), "{help}");
+
             for command in [&[][..], &["check"]] {
                 let output = node.run(command, &[(name, secret)]);
                 let is_named = output.contains(&format!("{name}: the token file cannot be read"));
@@ -136,11 +146,7 @@ fn a_token_file_that_is_missing_is_named_by_its_setting() {
 fn a_secret_is_hidden_with_whatever_its_file_had_around_it() {
     let node = Node::new(&["--tls"]);
     let key = new_key();
-    let mut secrets = vec![
-        format!("'{}'", key.replace('\n', r"\n")),
-        format!("\"{TOKEN}\"\r\n"),
-        format!("{TOKEN}\n# old\n{TOKEN}\n"),
-    ];
+    let mut secrets = vec![format!("'{}'", key.replace('\n', r"\n"))];
     for shift in ["", " ", "  "] {
         let mut wrapped = BASE64_STANDARD.encode(format!("Bag Attributes{shift}\n{key}"));
         wrapped.insert(28, '\n');

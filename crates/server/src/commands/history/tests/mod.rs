@@ -435,14 +435,12 @@ fn counts(log: &[u8], key: &str) -> (usize, u64) {
 }
 
 #[test]
-fn a_log_in_utf16_gives_the_same_timeline() {
-    let log = log("a1+1#1 a2-1#2 a3+2#3");
-    let marked = format!("\u{feff}{}", log.replace('\n', "\r\n"));
+fn a_log_in_utf16_is_refused() {
+    let marked = format!("\u{feff}{}", log("a1+1#1"));
     for order in [u16::to_le_bytes, u16::to_be_bytes] {
         let mut record = Record::new(Time::MAX, 10);
-        let found = read(&*utf16(&marked, order), KEY, &mut record).expect("a slice");
-        assert_eq!(found, (Content::Grants, 0));
-        assert_eq!(objects(&record), objects(&record_of(&[&log], KEY, Time::MAX, 10)));
+        let error = read(&*utf16(&marked, order), KEY, &mut record).expect_err("UTF-16");
+        assert!(error.to_string().contains("is UTF-16; save it as UTF-8"), "{error}");
     }
 }
 
@@ -451,14 +449,10 @@ fn a_line_with_undecodable_bytes_or_another_encoding_is_unreadable() {
     let little = |text: &str| utf16(text, u16::to_le_bytes);
     let (first, second) = (log("a1+1#1"), log("a2+2#2"));
     let (start, end) = second.split_once("close").expect("the key");
-    let marked = little(&format!("\u{feff}{first}"));
 
     for parts in [
         [first.as_bytes(), start.as_bytes(), b"cl\xf6se", end.as_bytes()],
-        [&marked, &little(start), b"\0\xd8", &little(end)],
         [first.as_bytes(), &little(second.trim_end()), b"", b""],
-        [&marked, second.as_bytes(), b"", b""],
-        [&marked, b" ", second.as_bytes(), b""],
     ] {
         assert_eq!(counts(&parts.concat(), KEY), (1, 1), "{}", parts.concat().escape_ascii());
     }
