@@ -10,19 +10,18 @@ import (
 func TestErrorHidesASecretThatWasGivenAsAPath(t *testing.T) {
 	secret := strings.Repeat("5e", 32)
 	for path, isShown := range map[string]bool{
-		secret:                             false,
-		"# shop\r\n\"" + secret + "\"\r\n": false,
 		"-----BEGIN PRIVATE KEY-----\nM" + secret + "\n": false,
 		secret + ".pem": true,
 	} {
-		_, tokenErr := readToken(path)
-		_, caErr := TrustCAFile(path)
+		var cause *fs.PathError
+		_, err := TrustCAFile(path)
+		if !errors.As(err, &cause) || strings.Contains(err.Error()+cause.Path, secret) != isShown {
+			t.Errorf("CA file %q: %v", path, err)
+		}
 
-		for _, err := range []error{tokenErr, caErr} {
-			var cause *fs.PathError
-			if !errors.As(err, &cause) || strings.Contains(err.Error()+cause.Path, secret) != isShown {
-				t.Errorf("path %q: %v", path, err)
-			}
+		_, err = readToken(path)
+		if !errors.Is(err, fs.ErrNotExist) || errors.As(err, &cause) || strings.Contains(err.Error(), secret) {
+			t.Errorf("token file %q: %v", path, err)
 		}
 	}
 }

@@ -3,7 +3,6 @@ package ticketing
 import (
 	"crypto/tls"
 	"crypto/x509"
-	"encoding/binary"
 	"encoding/hex"
 	"encoding/json"
 	"errors"
@@ -16,7 +15,6 @@ import (
 	"strings"
 	"testing"
 	"time"
-	"unicode/utf16"
 )
 
 const (
@@ -186,24 +184,19 @@ func TestTokenFilesAsPeopleSaveThem(t *testing.T) {
 	const token = secretToken + " à"
 	path := filepath.Join(t.TempDir(), "token")
 	variables := map[string]string{"TICKETING_TOKEN_FILE": path}
-	_, err := settingsOf(variables)
-	expectInvalid(t, "no file", err, path, "cannot be read")
-	wide := func(order binary.AppendByteOrder) string {
-		var bytes []byte
-		for _, unit := range utf16.Encode([]rune("\ufeff" + token + "\r\n")) {
-			bytes = order.AppendUint16(bytes, unit)
-		}
-		return string(bytes)
+	for _, missing := range []string{secretToken, "k8Qz/" + secretToken, strings.Repeat(secretToken, 200)} {
+		_, err := settingsOf(map[string]string{"TICKETING_TOKEN_FILE": missing})
+		expectInvalid(t, "no file", err, "TICKETING_TOKEN_FILE")
 	}
 	largest := token + strings.Repeat("\n", 256<<10-len(token))
 	for i, content := range []string{token, token + "\n", "\ufeff" + token + "\r\n", "# new\r \t\r\t\"" + token + "\" \rolder",
-		"'" + token + "'", wide(binary.LittleEndian), wide(binary.BigEndian), largest} {
+		"'" + token + "'", largest} {
 		expect(t, os.WriteFile(path, []byte(content), 0o600), nil)
 		if s, err := settingsOf(variables); err != nil || string(s.token) != token {
 			t.Errorf("file %d: %v", i, err)
 		}
 	}
-	for says, content := range map[string]string{"no token": "\n# " + token, "6 bytes": secret, "256 KiB": largest + "\n"} {
+	for says, content := range map[string]string{"no token": "\n# " + token, "6 bytes": secret, "UTF-16": "\xff\xfea\x00", "256 KiB": largest + "\n"} {
 		expect(t, os.WriteFile(path, []byte(content), 0o600), nil)
 		_, err := settingsOf(variables)
 		expectInvalid(t, says, err, path, says)
@@ -235,7 +228,6 @@ func TestTokenFilesGiveATokenOfTheServer(t *testing.T) {
 		if s, err := settingsOf(map[string]string{"TICKETING_TOKEN_FILE": path}); !errors.Is(err, ErrInvalidInput) {
 			outcome = hex.EncodeToString(s.token)
 		}
-		// This client reads binary files too, so only the first outcome is right.
 		if outcome != c.Outcomes[0] {
 			t.Errorf("%s: got %s, want %s", c.Note, outcome, c.Outcomes[0])
 		}

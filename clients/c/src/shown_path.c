@@ -5,14 +5,11 @@
 
 #include "keys.h"
 
-/* The length of the tokens that `cluster new` and `openssl rand -hex 32` generate. */
-#define TOKEN_HEX_DIGIT_COUNT 64
 #define CHARACTER_SIZE_BYTES_MAX 4
-/* Unicode's white space, apart from the line feed. */
+/* Unicode's white space. */
 #define SPACES                                                                                                         \
-    u8" \t\v\f\r\u0085\u00a0\u1680\u2000\u2001\u2002\u2003\u2004\u2005\u2006\u2007\u2008\u2009\u200a"                  \
+    u8" \t\n\v\f\r\u0085\u00a0\u1680\u2000\u2001\u2002\u2003\u2004\u2005\u2006\u2007\u2008\u2009\u200a"                \
     u8"\u2028\u2029\u202f\u205f\u3000"
-#define AROUND_TOKEN SPACES u8"\"'\ufeff"
 
 /* The start of PEM text, both plain and at each of the three offsets that it can have in Base64. */
 static const char *const PEM_MARKS[] = {"-----BEGIN", "LS0tLS1CRUdJT", "0tLS0tQkVHSU", "tLS0tLUJFR0lO"};
@@ -32,25 +29,14 @@ static const char *skip_any(const char *text, const void *set) {
 /* Whether `text` begins with `mark`. Skips white space within the match, because Base64 is often line-wrapped. */
 static int begins_with_mark(const char *text, const char *mark) {
     while (*mark != 0 && *text == *mark) {
-        text = skip_any(text + 1, SPACES "\n");
+        text = skip_any(text + 1, SPACES);
         mark++;
     }
     return *mark == 0;
 }
 
-static int is_token_line(const char *line) {
-    const char *digits = skip_any(line, AROUND_TOKEN);
-    size_t digit_count = strspn(digits, "0123456789ABCDEFabcdef");
-    const char *end = skip_any(digits + digit_count, AROUND_TOKEN);
-    return digit_count == TOKEN_HEX_DIGIT_COUNT && (*end == 0 || *end == '\n');
-}
-
-static int looks_secret(const char *text) {
+static int has_pem(const char *text) {
     for (const char *at = text; *at != 0; at++) {
-        if ((at == text || at[-1] == '\n') && is_token_line(at)) {
-            return 1;
-        }
-
         for (size_t index = 0; index < sizeof PEM_MARKS / sizeof *PEM_MARKS; index++) {
             if (begins_with_mark(at, PEM_MARKS[index])) {
                 return 1;
@@ -61,6 +47,6 @@ static int looks_secret(const char *text) {
 }
 
 const char *shown_path(const char *path) {
-    int is_hidden = looks_secret(path) && access(path, F_OK) != 0;
+    int is_hidden = has_pem(path) && access(path, F_OK) != 0;
     return is_hidden ? "(hidden: looks like PEM text or a token, but a path is expected)" : path;
 }

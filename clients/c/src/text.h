@@ -1,11 +1,9 @@
-/* Helpers for trimming, splitting and wiping the strings in settings. */
+/* Helpers for splitting and wiping the strings in settings. */
 #ifndef TICKETING_TEXT_H
 #define TICKETING_TEXT_H
 
 #include <stddef.h>
 
-/* Removes a byte order mark and outer white space, in place. Returns the new beginning. */
-char *text_trim(char *text);
 /*
  * Splits *rest in place at the first `separator`, and returns the first part. Sets *rest to the remainder, or to NULL
  * if there is no separator.

@@ -1,4 +1,4 @@
-/* Reads the client token from a file, tolerating comments, quotes, byte order marks and UTF-16. */
+/* Reads the client token from a UTF-8 file, tolerating comments, quotes and byte order marks. */
 #ifndef TICKETING_TOKEN_FILE_H
 #define TICKETING_TOKEN_FILE_H
 

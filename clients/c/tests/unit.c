@@ -197,11 +197,11 @@ static void an_expired_ca_asks_for_a_restart(void **state) {
 }
 
 /* Checks that the options are refused without showing SECRET, and frees them. */
-static void assert_secret_is_hidden(ticketing_options *options) {
+static void assert_secret_is_hidden(ticketing_options *options, const char *says) {
     ticketing_broker *broker = NULL;
     assert_int_equal(ticketing_broker_new(options, &broker), TICKETING_ERROR_INVALID_INPUT);
     assert_null(strstr(ticketing_options_error(options), SECRET));
-    assert_non_null(strstr(ticketing_options_error(options), "(hidden: looks like PEM text or a token"));
+    assert_non_null(strstr(ticketing_options_error(options), says));
     ticketing_options_free(options);
 }
 
@@ -209,7 +209,7 @@ static void a_token_given_as_a_path_is_hidden(void **state) {
     (void)state;
     ticketing_options *options = ticketing_options_new();
     assert_int_equal(ticketing_options_set_url(options, "ticketing://127.0.0.1?token_file=" SECRET), TICKETING_OK);
-    assert_secret_is_hidden(options);
+    assert_secret_is_hidden(options, "TICKETING_TOKEN_FILE");
 }
 
 static void a_key_given_as_a_path_is_hidden(void **state) {
@@ -218,7 +218,7 @@ static void a_key_given_as_a_path_is_hidden(void **state) {
     ticketing_options *options = ticketing_options_new();
     assert_int_equal(ticketing_options_add_address(options, "127.0.0.1"), TICKETING_OK);
     assert_int_equal(ticketing_options_set_tls_ca_file(options, key), TICKETING_OK);
-    assert_secret_is_hidden(options);
+    assert_secret_is_hidden(options, "(hidden: looks like PEM text");
 }
 
 /* Appends a certificate file, with `ending` in place of its final line feed. */

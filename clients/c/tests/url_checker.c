@@ -106,7 +106,8 @@ static void check(char *rest) {
 int main(void) {
     static char line[LINE_SIZE_BYTES_MAX];
     while (fgets(line, sizeof line, stdin) != NULL) {
-        check(text_trim(line));
+        line[strcspn(line, "\n")] = 0;
+        check(line);
     }
     return 0;
 }

@@ -126,7 +126,7 @@ def check_properties() -> None:
 def check_token_files(folder: Path) -> None:
     """A token file is read as people save it. A fault names the file."""
     saved = f"\ufeff# old\r\n\r\n \t'{TOKEN}' \r\nanother-0123456789\r\n"
-    good = [saved.encode(name) for name in ("utf-8", "utf-16-le", "utf-16-be")]
+    good = [saved.encode()]
     good += [TOKEN.encode(), f'  # old\r"{TOKEN}"\r'.encode()]
     good += [f"{TOKEN}\n".encode().ljust(TOKEN_FILE_SIZE_BYTES_MAX)]
     bad = {
@@ -140,14 +140,22 @@ def check_token_files(folder: Path) -> None:
     paths = [folder / str(number) for number in range(len(good) + len(bad))]
     for path, content in zip(paths, [*good, *bad], strict=True):
         path.write_bytes(content)
-    paths += [folder / "missing", folder, Path("/dev/zero")]
-    expected = [None] * len(good) + [*bad.values(), "not exist", "directory", "256 KiB"]
+    paths += [folder, Path("/dev/zero")]
+    expected = [None] * len(good) + [*bad.values(), "directory", "256 KiB"]
     results = outcomes([{"TICKETING_TOKEN_FILE": str(path)} for path in paths], "load")
     for path, problem, result in zip(paths, expected, results, strict=True):
         if problem is None:
             assert result.get("token") == TOKEN, (path, result)
         else:
             assert problem in result["problem"] and str(path) in result["problem"], result
+
+
+def check_missing_token_files() -> None:
+    """A token file that doesn't exist is named by its setting."""
+    paths = [TOKEN, f"k8Qz/{TOKEN}", f"/dev/null/{TOKEN}", TOKEN * 200]
+    for result in outcomes([{"TICKETING_TOKEN_FILE": path} for path in paths], "load"):
+        assert "TICKETING_TOKEN_FILE" in result["problem"], result
+        assert SECRET not in result["problem"], result
 
 
 def check_shared_token_files(folder: Path) -> None:
@@ -161,15 +169,14 @@ def check_shared_token_files(folder: Path) -> None:
     variables = [{"TICKETING_TOKEN_FILE": str(folder / case["id"])} for case in cases]
 
     for case, result in zip(cases, outcomes(variables, "load", "hex"), strict=True):
-        # This client reads a binary file too, unless it has a zero byte.
-        expected = case["client_outcomes"][-1 if 0 in bytes.fromhex(case["hex"]) else 0]
-        assert result.get("token", "reject") == expected, (case, result)
+        assert result.get("token", "reject") in case["client_outcomes"], (case, result)
 
 
 check_table()
 check_client_names()
 check_length()
 check_properties()
+check_missing_token_files()
 with tempfile.TemporaryDirectory() as temporary:
     check_token_files(Path(temporary))
     check_shared_token_files(Path(temporary))

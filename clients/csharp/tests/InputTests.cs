@@ -37,12 +37,17 @@ namespace Ticketing.Tests
             Refuses("/dev/zero: it is larger than 4 MiB", () => TlsOptions.CaFile("/dev/zero"));
 
         [Test]
-        public void ATokenGivenAsAPathIsHidden() =>
-            HidesSecret(() => Broker.FromUrl("ticketing://127.0.0.1?token_file=" + Secret));
+        public void ATokenGivenAsAPathIsHidden()
+        {
+            foreach (string path in new[] { Secret, "k8Qz/" + Secret, "/dev/null/" + Secret, Secret + new string('x', 5000) })
+            {
+                HidesSecret("TICKETING_TOKEN_FILE", () => Broker.FromUrl("ticketing://127.0.0.1?token_file=" + path));
+            }
+        }
 
         [Test]
         public void AKeyGivenAsAPathIsHidden() =>
-            HidesSecret(() => TlsOptions.CaFile($"-----BEGIN PRIVATE KEY-----\nMIGH{Secret}\n-----END PRIVATE KEY-----\n"));
+            HidesSecret("(hidden: ", () => TlsOptions.CaFile($"-----BEGIN PRIVATE KEY-----\nMIGH{Secret}\n-----END PRIVATE KEY-----\n"));
 
         [Test]
         public void TheErrorOfALimitNamesTheWayBeyondIt()
@@ -57,11 +62,11 @@ namespace Ticketing.Tests
         public void AKeyInAMessageIsEscaped() =>
             Refuses("\"a\\u000a\\u007f\\u0085\\u202eü\"", () => Keys.Checked("a\n\u007f\u0085\u202eü"));
 
-        private static void HidesSecret(TestDelegate call)
+        private static void HidesSecret(string says, TestDelegate call)
         {
             string withCauses = Assert.Throws<InvalidInputException>(call)!.ToString();
             Assert.That(withCauses, Does.Not.Contain(Secret));
-            Assert.That(withCauses, Does.Contain("(hidden: looks like PEM text or a token"));
+            Assert.That(withCauses, Does.Contain(says));
         }
 
         private static void Refuses(string part, TestDelegate call) =>

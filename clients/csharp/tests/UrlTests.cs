@@ -137,7 +137,7 @@ namespace Ticketing.Tests
             {
                 foreach (string text in new[] { "{0}", "{0}\n", "# new\r\n\r\n \t\"{0}\" \r\nolder-0123456789abcdef", "\r'{0}'\r" })
                 {
-                    foreach (Encoding encoding in new[] { Texts.Strict, Encoding.UTF8, Encoding.Unicode, Encoding.BigEndianUnicode })
+                    foreach (Encoding encoding in new[] { Texts.Strict, Encoding.UTF8 })
                     {
                         File.WriteAllText(path, string.Format(text, Token), encoding);
                         Assert.That(Encoding.UTF8.GetString(Read()), Is.EqualTo(Token));
@@ -147,7 +147,7 @@ namespace Ticketing.Tests
                 File.WriteAllText(path, Token.PadRight(262_144, '\n'));
                 Assert.That(Read(), Has.Length.EqualTo(Token.Length));
                 (string, string)[] faults =
-                    { ("# none\n", "no token"), (Secret, "6 bytes"), (Token + "ÿ", "UTF-8"), (Token.PadRight(262_145), "256 KiB") };
+                    { ("# none\n", "no token"), (Secret, "6 bytes"), ("ÿþa\0", "UTF-16"), (Token.PadRight(262_145), "256 KiB") };
                 foreach ((string text, string fault) in faults)
                 {
                     File.WriteAllBytes(path, text.Select(next => (byte)next).ToArray());
@@ -159,7 +159,7 @@ namespace Ticketing.Tests
                 File.Delete(path);
             }
 
-            Refuses(() => Read(), path);
+            Refuses(() => Read(), "TICKETING_TOKEN_FILE");
         }
 
         [Test]

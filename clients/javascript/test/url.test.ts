@@ -101,15 +101,19 @@ test("token files as people save them", (t) => {
   t.after(() => rmSync(directory, { recursive: true }));
   const file = join(directory, "token");
   const read = (): unknown => brokerOptions(targetOfEnvironment({ TICKETING_TOKEN_FILE: file }), {}).token;
-  assertRefused(read, [file, "cannot be read"]);
+  assertRefused(read, ["TICKETING_TOKEN_FILE"]);
   const token = `${TOKEN} à`;
-  const utf16 = (): Buffer => Buffer.from(`\ufeff${token}\r\n`, "utf16le");
   const saved = [token, `${token}\n`, `\ufeff${token}\r\n`, `# new\r \t\r\t"${token}" \rolder`, `'${token}'`];
-  for (const content of [...saved, utf16(), utf16().swap16(), `${token}\n`.padEnd(256 * 1024 - 1)]) {
+  for (const content of [...saved, `${token}\n`.padEnd(256 * 1024 - 1)]) {
     writeFileSync(file, content);
     assert.deepEqual(read(), Buffer.from(token));
   }
-  const faults = { "no token": `\n# ${token}`, "6 bytes": TABLE.secret, "256 KiB": `${token}\n`.padEnd(256 * 1024 + 1) };
+  const faults = {
+    "no token": `\n# ${token}`,
+    "6 bytes": TABLE.secret,
+    "UTF-16": "a\0",
+    "256 KiB": `${token}\n`.padEnd(256 * 1024 + 1),
+  };
   for (const [says, content] of Object.entries(faults)) {
     writeFileSync(file, content);
     assertRefused(read, [file, says]);
@@ -126,7 +130,6 @@ test("a token file gives a token of the server", (t) => {
   assert.ok(cases.some((one) => one.client_outcomes !== undefined));
 
   for (const { note, hex, client_outcomes: outcomes } of cases) {
-    // This client reads binary files too, so only the first outcome is right.
     const outcome = outcomes?.[0];
     writeFileSync(file, Buffer.from(hex, "hex"));
     if (outcome === "reject") assertRefused(read, [file], note);
@@ -172,13 +175,16 @@ test("a broker from a URL takes locks and options, and shows no token", async (t
 
 test("neither an error nor its cause shows a secret that was given as a path", () => {
   const secret = "5e".repeat(32);
+  const key = `-----BEGIN PRIVATE KEY-----\nM${secret}\n`;
   const mistyped = `${secret}.pem`;
 
-  for (const path of [secret, `# shop\r\n"${secret}"\r\n`, `-----BEGIN PRIVATE KEY-----\nM${secret}\n`, mistyped]) {
-    for (const parameter of ["token_file", "ca"]) {
+  const paths = { token_file: [secret, key, mistyped, `k8Qz/${secret}`, secret.repeat(100)], ca: [key, mistyped] };
+  for (const [parameter, values] of Object.entries(paths)) {
+    for (const path of values) {
+      const isShown = parameter === "ca" && path === mistyped;
       assert.throws(
         () => Broker.fromUrl(`ticketings://127.0.0.1?${parameter}=${encodeURIComponent(path)}`),
-        (error) => error instanceof InvalidInputError && inspect(error).includes(secret) === (path === mistyped),
+        (error) => error instanceof InvalidInputError && inspect(error).includes(secret) === isShown,
       );
     }
   }

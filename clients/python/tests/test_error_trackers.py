@@ -14,7 +14,6 @@ from ticketing import AsyncBroker, Broker, InvalidInputError, Listener
 
 SECRET = "5ec2e7" * 10 + "abcd"
 URL = f"ticketing://{SECRET}@127.0.0.1"
-#: The prefix keeps the middle line from being recognised as a token.
 KEY = f"-----BEGIN PRIVATE KEY-----\nMIGH{SECRET}\n-----END PRIVATE KEY-----\n"
 
 MISTAKES: dict[str, Callable[[], object]] = {
@@ -50,7 +49,7 @@ def test_a_failed_constructor_shows_no_secret(
     assert SECRET not in uploaded(raised.value)
 
 
-@pytest.mark.parametrize("mistake", ["token as path", "key as path", "key as path in a variable"])
+@pytest.mark.parametrize("mistake", ["key as path", "key as path in a variable"])
 def test_the_error_explains_why_a_path_is_hidden(mistake: str) -> None:
     with pytest.raises(InvalidInputError, match="hidden: looks like PEM text or a token"):
         MISTAKES[mistake]()

@@ -1,7 +1,6 @@
 """URLs, the environment and token files."""
 
 import asyncio
-import codecs
 import json
 import random
 import ssl
@@ -175,8 +174,6 @@ def with_token_file(path: Path) -> Settings:
         f"# new\r\r \t{TOKEN}\t \rthe-token-before-this-one\r".encode(),
         f'\n  # new\n"{TOKEN}"\n'.encode(),
         f"# joined files\n\ufeff'{TOKEN}'".encode(),
-        codecs.BOM_UTF16_LE + f"{TOKEN}\r\n".encode("utf-16-le"),
-        codecs.BOM_UTF16_BE + f"{TOKEN}\r\n".encode("utf-16-be"),
         pytest.param(TOKEN.encode().ljust(TOKEN_FILE_SIZE_BYTES_MAX, b"\n"), id="largest"),
     ],
 )
@@ -188,22 +185,25 @@ def test_a_token_file_as_people_save_it(data: bytes, tmp_path: Path) -> None:
 @pytest.mark.parametrize(
     ("data", "cause"),
     [
-        (None, "No such file"),
         (b"", "no token"),
         (f"# {TOKEN}\n\n".encode(), "no token"),
         (SECRET.encode(), "6 bytes"),
         (TOKEN.encode() + b"\xe4", "UTF-8"),
-        (TOKEN.encode("utf-16-le"), "byte order mark"),
+        (TOKEN.encode("utf-16"), "UTF-16"),
         pytest.param(TOKEN.encode().ljust(TOKEN_FILE_SIZE_BYTES_MAX + 1), "256 KiB", id="large"),
     ],
 )
-def test_a_bad_token_file_is_named(data: bytes | None, cause: str, tmp_path: Path) -> None:
+def test_a_bad_token_file_is_named(data: bytes, cause: str, tmp_path: Path) -> None:
     path = tmp_path / "token"
-    if data is not None:
-        path.write_bytes(data)
+    path.write_bytes(data)
     message = refusal(lambda: with_token_file(path))
     assert str(path) in message
     assert cause in message
+
+
+def test_a_missing_token_file_is_named_by_its_setting() -> None:
+    for path in (TOKEN, f"k8Qz/{TOKEN}", f"/dev/null/{TOKEN}", TOKEN * 200):
+        assert "TICKETING_TOKEN_FILE" in refusal(partial(with_token_file, Path(path)))
 
 
 @pytest.mark.parametrize(

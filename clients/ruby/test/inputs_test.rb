@@ -51,12 +51,9 @@ class InputsTest < Minitest::Test
     secret.each_line(chomp: true) { |line| refute_includes error.full_message, line }
   end
 
-  def test_a_token_or_private_key_that_was_given_as_a_path_is_hidden
+  def test_a_private_key_that_was_given_as_a_path_is_hidden
     key = OpenSSL::PKey::EC.generate("prime256v1").to_pem
-    [key, "5e" * 32].each do |secret|
-      assert_hidden(secret) { World.settings(tls: secret) }
-      assert_hidden(secret) { TokenFile.read(secret) }
-    end
+    assert_hidden(key) { World.settings(tls: key) }
   end
 
   def store(bytes)

@@ -81,8 +81,8 @@ class UrlTest < Minitest::Test
 
   def test_token_files_as_people_save_them
     [TOKEN, "\uFEFF#{TOKEN}\r\n", "# new\r\r \t#{TOKEN}\t \rthe-token-before-this-one\r",
-     "\n  # new\n\"#{TOKEN}\"\n", "# joined files\n\uFEFF'#{TOKEN}'", "\uFEFF#{TOKEN}\r\n".encode("UTF-16LE"),
-     "\uFEFF#{TOKEN}\r\n".encode("UTF-16BE"), "#{TOKEN}\n#".ljust(256 << 10)].each do |data|
+     "\n  # new\n\"#{TOKEN}\"\n", "# joined files\n\uFEFF'#{TOKEN}'",
+     "#{TOKEN}\n#".ljust(256 << 10)].each do |data|
       assert_equal TOKEN, with_token_file(data).token
     end
   end
@@ -101,10 +101,16 @@ class UrlTest < Minitest::Test
   end
 
   def test_a_bad_token_file_is_named
-    { nil => "No such file", "" => "no token", "# #{TOKEN}\n\n" => "no token", SECRET => "6 bytes",
-      "#{TOKEN}\xE4" => "UTF-8", TOKEN.encode("UTF-16LE") => "byte order mark", "\xFF\xFEa" => "UTF-16",
+    { "" => "no token", "# #{TOKEN}\n\n" => "no token", SECRET => "6 bytes",
+      "#{TOKEN}\xE4" => "UTF-8", TOKEN.encode("UTF-16LE") => "UTF-16", "\xFF\xFEa" => "UTF-16",
       TOKEN.ljust((256 << 10) + 1) => "256 KiB" }.each do |data, cause|
       assert_match(/my tökén: .*#{cause}/, refusal { with_token_file(data) })
+    end
+  end
+
+  def test_a_missing_token_file_is_named_by_its_setting
+    [TOKEN, "k8Qz/#{TOKEN}", "/dev/null/#{TOKEN}", TOKEN * 200, "#{TOKEN}\0"].each do |path|
+      assert_match(/TICKETING_TOKEN_FILE/, refusal { Idle.from_env({ "TICKETING_TOKEN_FILE" => path }) })
     end
   end
 
@@ -166,7 +172,7 @@ class UrlTest < Minitest::Test
   def with_token_file(data)
     Dir.mktmpdir do |directory|
       path = File.join(directory, "my tökén")
-      File.binwrite(path, data) if data
+      File.binwrite(path, data)
       Idle.from_url("ticketing://127.0.0.1?token_file=#{escaped(path)}")
     end
   end

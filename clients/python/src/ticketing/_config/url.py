@@ -161,7 +161,7 @@ def _parameters(query: str) -> dict[str, str]:
 def _unescaped(text: str, part: str) -> str:
     if re.search("%(?![0-9a-fA-F]{2})", text):
         raise InvalidInputError(f"{part} contains an invalid % escape; write a literal % as %25")
-    result = decoded(unquote_to_bytes(text.encode(errors="surrogatepass")), "utf-8")
+    result = decoded(unquote_to_bytes(text.encode(errors="surrogatepass")))
     if result is None:
         raise InvalidInputError(
             f"{part} must be UTF-8 with no NUL bytes; check its percent-encoding"

@@ -4,7 +4,7 @@ import java.io.File;
 import java.util.List;
 import java.util.regex.Pattern;
 
-/** Detects a private key or a token that was given where a file path is expected. */
+/** Detects a private key that was given where a file path is expected. */
 final class MisplacedSecrets {
     /** {@code -----BEGIN} in plain text, and in Base64 at each of the three possible byte alignments. */
     private static final List<String> PEM_MARKS =
@@ -12,30 +12,25 @@ final class MisplacedSecrets {
 
     private static final Pattern WHITE_SPACE = Pattern.compile("(?U)\\s+");
 
-    /** A line of a token file, as {@code cluster new} and {@code openssl rand -hex 32} generate it. */
-    private static final Pattern TOKEN_LINE =
-            Pattern.compile("(?U)[\\s\"'\\x{FEFF}]*+[0-9A-Fa-f]{64}[\\s\"'\\x{FEFF}]*+");
-
     private MisplacedSecrets() {}
 
     /**
      * Throws if a path that could not be opened is really a secret. The exception has no cause, because Java's own
      * errors quote the path.
      *
-     * @param role what the file is for, such as "token file"
+     * @param role what the file is for, such as "TLS CA file"
      */
     static void refuse(String role, String path) {
-        if (looksSecret(path) && !new File(path).exists()) {
+        if (hasPem(path) && !new File(path).exists()) {
             throw new TicketingException.InvalidInput(role
                     + " (hidden: looks like PEM text or a token, but a path is expected): "
                     + "there is no such file; save the value in a file, and pass that file's path");
         }
     }
 
-    private static boolean looksSecret(String text) {
+    private static boolean hasPem(String text) {
         // Base64 is often wrapped across lines.
         String joined = WHITE_SPACE.matcher(text).replaceAll("");
-        return PEM_MARKS.stream().anyMatch(joined::contains)
-                || List.of(text.split("\n")).stream().anyMatch(TOKEN_LINE.asMatchPredicate());
+        return PEM_MARKS.stream().anyMatch(joined::contains);
     }
 }

@@ -86,21 +86,19 @@ class UrlTest {
         Path file = folder.resolve("token");
         Supplier<BrokerOptions> read = () -> BrokerOptions.fromEnv(Map.of("TICKETING_TOKEN_FILE", file.toString()));
         for (String text : List.of("%s", "%s\n", "# new\r\n\r\n \t\"%s\" \r\nolder-0123456789abcdef", "\r'%s'\r")) {
-            for (String encoding : List.of("UTF-8", "UTF-16LE", "UTF-16BE")) {
-                Files.write(file, ("\uFEFF" + text.formatted(TOKEN)).getBytes(encoding));
-                assertEquals(TOKEN, new String(read.get().token(), StandardCharsets.UTF_8));
-            }
+            Files.writeString(file, "\uFEFF" + text.formatted(TOKEN));
+            assertEquals(TOKEN, new String(read.get().token(), StandardCharsets.UTF_8));
         }
         Files.writeString(file, TOKEN + "\n".repeat(262_144 - TOKEN.length()));
         assertEquals(TOKEN.length(), read.get().token().length);
         Map<String, String> faults = Map.of(
-                "# none\n", "no token", SECRET, "6 bytes", TOKEN + "\u00ff", "UTF-8", "\n".repeat(262_145), "256 KiB");
+                "# none\n", "no token", SECRET, "6 bytes", TOKEN + "\0", "UTF-16", "\n".repeat(262_145), "256 KiB");
         for (Map.Entry<String, String> fault : faults.entrySet()) {
             Files.writeString(file, fault.getKey(), StandardCharsets.ISO_8859_1);
             refuses(read::get, file.toString(), fault.getValue());
         }
         Files.delete(file);
-        refuses(read::get, file.toString());
+        refuses(read::get, "TICKETING_TOKEN_FILE");
     }
 
     @Test
