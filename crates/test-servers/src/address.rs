@@ -80,8 +80,8 @@ impl Ports {
     }
 }
 
-/// The local ports of Linux's TCP sockets, including those of closed connections. A server without a
-/// record would wait for old leases on such a port.
+/// The local ports of Linux's TCP sockets, including those of closed connections. A server without
+/// a record would wait for old leases on such a port.
 fn used_ports() -> HashSet<u16> {
     let tables = ["/proc/net/tcp", "/proc/net/tcp6"].map(std::fs::read_to_string);
     let port = |line: &str| {

@@ -1,6 +1,6 @@
-//! Notices when an edit of the rights file has deleted an `application` line, but left lines of that
-//! application behind. They then belong to the application above. Only a reload can detect that,
-//! because a start and `check` have no earlier file to compare with.
+//! Notices when an edit of the rights file has deleted an `application` line, but left lines of
+//! that application behind. They then belong to the application above. Only a reload can detect
+//! that, because a start and `check` have no earlier file to compare with.
 
 use super::rights_file::{RightsFile, Section};
 use super::tokens::{Role, Tokens};

@@ -30,8 +30,8 @@ impl ReadFile {
         Self::new(path, File::open(path))
     }
 
-    /// Reads a regular file. Pipes are rejected, because waiting for a writer would block the reload
-    /// of all other files.
+    /// Reads a regular file. Pipes are rejected, because waiting for a writer would block the
+    /// reload of all other files.
     pub(super) fn again(path: &Path) -> Self {
         let file = open_without_waiting(path).and_then(|file| match file.metadata()?.is_file() {
             true => Ok(file),

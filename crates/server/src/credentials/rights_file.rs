@@ -77,8 +77,9 @@ impl Section {
         self.prefix_lines.push(line);
     }
 
-    /// Two runs each of token lines and key lines usually mean that an `application` line is missing.
-    /// An application without tokens is allowed, because that is how its last one is revoked.
+    /// Two runs each of token lines and key lines usually mean that an `application` line is
+    /// missing. An application without tokens is allowed, because that is how its last one is
+    /// revoked.
     fn fault(&self) -> Option<(usize, String)> {
         let name = &self.name;
         if let [_, _, (line, _), _, ..] = self.groups[..] {
@@ -159,8 +160,8 @@ impl RightsFile {
         rest
     }
 
-    /// Returns the applications and operators, and the lines that give them tokens. Token files have
-    /// yet to be read.
+    /// Returns the applications and operators, and the lines that give them tokens. Token files
+    /// have yet to be read.
     pub(super) fn roles(&self) -> (Vec<Role>, Vec<Source>) {
         let mut roles = Vec::new();
         let mut sources = Vec::new();
@@ -173,6 +174,7 @@ impl RightsFile {
                 role: role.clone(),
                 setting: SETTING,
                 line: Some(line),
+                heading: self.message(line, ""),
                 path,
                 tokens,
             });

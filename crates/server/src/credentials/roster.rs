@@ -13,7 +13,8 @@ use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use ticketing_auth::{ClientToken, PeerTokens, TokenForms, TokenList};
 
-/// Maximum number of warnings, and separately of faults. Each adds a line to the log and the status.
+/// Maximum number of warnings, and separately of faults. Each adds a line to the log and the
+/// status.
 pub(super) const MESSAGE_COUNT_MAX: usize = 32;
 
 /// Returns the bytes of a file, or why it can't be read.
@@ -54,8 +55,14 @@ impl TokenSettings {
                 (&settings.peer_token, &settings.peer_token_file),
             ),
         ] {
-            let source =
-                Source { role, setting, line: None, path: path.clone(), tokens: Vec::new() };
+            let source = Source {
+                role,
+                setting,
+                line: None,
+                heading: String::new(),
+                path: path.clone(),
+                tokens: Vec::new(),
+            };
             let Some(token) = token else {
                 sources.extend(path.is_some().then_some(source));
                 continue;
@@ -136,9 +143,8 @@ impl Roster {
         let (named, of_rights) = next.rights.as_ref().map(RightsFile::roles).unwrap_or_default();
         let sources = [settings.sources.clone(), of_rights].concat();
         let mut warnings = next.rights.as_ref().map(RightsFile::warnings).unwrap_or_default();
-        let (rights, faults) = (next.rights.as_ref(), &mut next.faults);
-        let is_reachable = settings.is_reachable;
-        let mut context = Context { rights, is_reachable, faults, warnings: &mut warnings };
+        let (is_reachable, faults) = (settings.is_reachable, &mut next.faults);
+        let mut context = Context { is_reachable, faults, warnings: &mut warnings };
         for mut source in sources.iter().cloned() {
             let refusal = refusals.sources.iter().find(|(refused, _)| refused.is(&source));
             let refusal = refusal.map(|(_, fault)| fault.as_str());

@@ -21,8 +21,8 @@ impl ClientCredentials {
         Ok(Self::new(files.tokens(), client_tls(settings, files)?))
     }
 
-    /// Accepts any proof if no token is required. Normally, a server without tokens refuses a client
-    /// that has one, because that client expects a protected server.
+    /// Accepts any proof if no token is required. Normally, a server without tokens refuses a
+    /// client that has one, because that client expects a protected server.
     pub(crate) fn ignore_tokens_unless_required(&self) {
         let tokens = Arc::unwrap_or_clone(self.tokens());
         self.tokens.set(Tokens { ignores_proofs: !tokens.is_required, ..tokens });

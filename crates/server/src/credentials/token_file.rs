@@ -4,7 +4,6 @@
 //! edited it on purpose, so it revokes the tokens that it no longer lists. Otherwise it may be an
 //! error page or half written, and changes nothing.
 
-use super::rights_file::RightsFile;
 use super::tokens::{Form, Role};
 use std::path::{Path, PathBuf};
 use ticketing_auth::{ClientToken, Lookalike, TokenError, TokenFault, TokenForms, TokenList};
@@ -19,6 +18,8 @@ pub(super) struct Source {
     pub(super) setting: &'static str,
     /// The line of the rights file, if that is the setting.
     pub(super) line: Option<usize>,
+    /// What messages begin with: for a line of the rights file, its path and number.
+    pub(super) heading: String,
     /// The token file. `None` for a token in a variable or in the rights file itself.
     pub(super) path: Option<PathBuf>,
     pub(super) tokens: Vec<TokenForms>,
@@ -35,7 +36,6 @@ enum Unusable {
 
 /// What a reload knows besides a token file's content.
 pub(super) struct Context<'a> {
-    pub(super) rights: Option<&'a RightsFile>,
     /// Whether other hosts can reach the server, which then refuses guessable tokens.
     pub(super) is_reachable: bool,
     pub(super) faults: &'a mut Vec<String>,
@@ -82,10 +82,7 @@ impl Source {
         // Even on loopback, an error page must not take the place of the tokens.
         let is_strict = context.is_reachable || !self.tokens.is_empty() && !is_edited;
 
-        let place = |text: &str| match context.rights.zip(self.line) {
-            Some((rights, line)) => rights.message(line, text),
-            None => text.to_owned(),
-        };
+        let place = |text: &str| format!("{}{text}", self.heading);
         let parsed = match self.parse(path, content, is_strict) {
             _ if is_cut_off => {
                 Err(Unusable::Bad(self.describe("ends in the middle of a token; write it again")))
@@ -147,8 +144,13 @@ impl Source {
         let is_named = self.line.is_some();
         let content = content.as_ref().map_err(|reason| {
             let remedy = match is_named {
-                true => "its permissions and its path, which is relative to the rights file's directory",
-                false => "the path and its permissions (a relative path starts from the working directory)",
+                true => {
+                    "its permissions and its path, which is relative to the rights file's directory"
+                }
+                false => {
+                    "the path and its permissions (a relative path starts from the working \
+                     directory)"
+                }
             };
             Unusable::Absent(self.describe(&format!("cannot be read: {reason}; check {remedy}")))
         })?;

@@ -162,7 +162,8 @@ impl Opening<'_> {
     }
 }
 
-/// Logs when the disk fails and when it recovers. Only returns if the server has lost its directory.
+/// Logs when the disk fails and when it recovers. Only returns if the server has lost its
+/// directory.
 async fn watch_disk(shared: &SharedNode, displacement: Displacement) -> Displaced {
     let mut log = ChangeLog::default();
     loop {

@@ -59,7 +59,8 @@ fn start_with(
     engine_settings.token_floor = plan.token_floor;
     engine_settings.active_from = clock.now().after(plan.wait);
     if state.is_some() {
-        // Start with no tokens to hand out, so that nothing is granted until the limits are on disk.
+        // Start with no tokens to hand out, so that nothing is granted until the limits are on
+        // disk.
         engine_settings.persisted = plan.record();
     }
     let first = Persisted { token_ceiling: plan.token_floor + TOKEN_BLOCK_SIZE, ..plan.record() };

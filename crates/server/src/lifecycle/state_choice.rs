@@ -74,8 +74,8 @@ impl StateChoice {
         self.directory.as_deref().filter(|_| self.origin == Origin::Default)
     }
 
-    /// Gives up a default directory that can't be used. The message has no remedy, because the first
-    /// start in a repaired directory would grant keys that are still held.
+    /// Gives up a default directory that can't be used. The message has no remedy, because the
+    /// first start in a repaired directory would grant keys that are still held.
     pub(super) fn without_directory(&self, error: &dyn Display) -> Self {
         let describe =
             |path: &Path| format!("cannot use {} {}: {error}", self.origin, path.display());

@@ -163,7 +163,8 @@ impl Status {
         }
     }
 
-    /// Whether clients may still hold locks that the server doesn't know, so that it waits for them.
+    /// Whether clients may still hold locks that the server doesn't know, so that it waits for
+    /// them.
     pub(crate) fn has_unknown_holders(&self) -> bool {
         self.node.as_ref().map_or(!self.time_to_active.is_zero(), |node| node.old_leases.is_some())
     }

@@ -35,7 +35,8 @@ pub(crate) fn is_same(one: &Metadata, other: &Metadata) -> bool {
     (one.dev(), one.ino()) == (other.dev(), other.ino())
 }
 
-/// Whether two open files are on the same device and, on Linux, were reached through the same mount.
+/// Whether two open files are on the same device and, on Linux, were reached through the same
+/// mount.
 pub(crate) fn is_same_mount(one: &File, other: &File) -> io::Result<bool> {
     Ok(one.metadata()?.dev() == other.metadata()?.dev() && mount_id(one) == mount_id(other))
 }

@@ -38,8 +38,9 @@ impl Plan {
         directory: &Directory,
     ) -> Result<Self, Box<dyn Error>> {
         if common.open_address().is_some() || count > 1 && common.listen != [FREE_PORT] {
-            let fault = "--listen: `dev` only takes a loopback address, such as 127.0.0.1:5225, and \
-                         only for a single server; remove the flag, or start a server without `dev`";
+            let fault = "--listen: `dev` only takes a loopback address, such as 127.0.0.1:5225, \
+                         and only for a single server; remove the flag, or start a server without \
+                         `dev`";
             return Err(StartError::Config(ConfigError::Value(fault.into())).into());
         }
 

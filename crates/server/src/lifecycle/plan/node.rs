@@ -22,7 +22,8 @@ pub(crate) struct Facts {
     pub(crate) cluster: Option<ForeignLocks>,
     /// Whether the nodes would bootstrap the cluster again if they all lost their state now.
     pub(crate) may_bootstrap_again: bool,
-    /// Whether an earlier process has left its [`GrantFile`](crate::storage::grant_file::GrantFile).
+    /// Whether an earlier process has left its
+    /// [`GrantFile`](crate::storage::grant_file::GrantFile).
     pub(crate) has_granted: bool,
     /// The error that creating that file would give a node without a directory.
     pub(crate) grant_file_error: Option<String>,
@@ -38,7 +39,8 @@ pub(crate) struct Plan {
     pub(crate) leaves_file: bool,
     /// The token that the node records to show that it used the directory after the last single
     /// server. Its cluster's tokens cannot show that. They count up from the time of the last
-    /// election, so they can be below those of a single server that ran before the node moved there.
+    /// election, so they can be below those of a single server that ran before the node moved
+    /// there.
     pub(crate) token_floor_min: u64,
     pub(crate) warnings: Vec<String>,
 }
@@ -61,7 +63,8 @@ pub(crate) fn decide(facts: Facts) -> Result<Plan, StateError> {
     let foreign = foreign.max_by_key(|foreign| foreign.time_left);
     let mut warnings = Vec::from_iter(foreign.as_ref().and_then(ForeignLocks::warning));
 
-    // A node with a directory only needs the file if its path is wrong, and may have no place for it.
+    // A node with a directory only needs the file if its path is wrong, and may have no place for
+    // it.
     let needs_file = may_bootstrap_again && directory.is_none();
     let missed_file = facts.grant_file_error.filter(|_| needs_file);
     warnings.extend(missed_file.as_ref().map(|error| {

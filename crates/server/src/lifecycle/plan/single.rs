@@ -59,7 +59,8 @@ pub(crate) struct Plan {
 pub(crate) enum Remark {
     /// Something is probably wrong.
     Warning(String),
-    /// The server has no record. A start warns, but for `check` that is normal before the first one.
+    /// The server has no record. A start warns, but for `check` that is normal before the first
+    /// one.
     NoRecord(String),
     Note(String),
 }
@@ -163,9 +164,9 @@ fn describe_grant(choice: &StateChoice, is_of_node: bool) -> Option<Remark> {
         )
     } else {
         format!(
-            "TICKETING_STATE_DIR: {path}: no record of an earlier run, so all keys are free; unless \
-             this is the first start, stop the server, fix the path or mount, and keep it stopped \
-             for {OLD_LEASES_WAIT_SECONDS} s"
+            "TICKETING_STATE_DIR: {path}: no record of an earlier run, so all keys are free; \
+             unless this is the first start, stop the server, fix the path or mount, and keep it \
+             stopped for {OLD_LEASES_WAIT_SECONDS} s"
         )
     };
     (choice.origin == Origin::Setting).then_some(Remark::NoRecord(text))

@@ -47,7 +47,8 @@ fn choices() -> Vec<(StateChoice, bool)> {
                 all.push((StateChoice { has_unrecorded_run: true, ..choice.clone() }, false));
                 all.push((choice.without_directory(&"it is broken"), false));
             }
-            all.push((choice, value == "grant" || is_local && directory.is_empty() && value.is_empty()));
+            let is_default = directory.is_empty() && value.is_empty();
+            all.push((choice, value == "grant" || is_local && is_default));
         }
     );
 
@@ -109,7 +110,8 @@ fn a_single_server_covers_the_leases_and_tokens_of_every_source() {
                 Err(_) => assert!(clock == 0 && token == 0, "{case}"),
                 Ok(plan) => {
                     assert!(!needs_log && !refuses && plan.token_floor > 0, "{case}");
-                    assert_eq!(plan.token_floor, token.max(clock * TOKENS_PER_MILLISECOND), "{case}");
+                    let floor = token.max(clock * TOKENS_PER_MILLISECOND);
+                    assert_eq!(plan.token_floor, floor, "{case}");
                     let longest_wait = lease.max(Duration::from_millis(64));
                     assert!((lease..=longest_wait).contains(&plan.wait), "{case}");
                     let has_locks = own.is_some() && end == RunEnd::Stopped;

@@ -13,8 +13,8 @@ use tokio::net::TcpListener;
 pub(crate) struct ReservedPorts(Vec<(SocketAddr, TcpListener)>);
 
 impl ReservedPorts {
-    /// Listens on `address`, and returns it with the chosen port in place of 0. Must be called within
-    /// a tokio runtime.
+    /// Listens on `address`, and returns it with the chosen port in place of 0. Must be called
+    /// within a tokio runtime.
     ///
     /// # Errors
     /// If the address is in use, or no port or file descriptor is available.
