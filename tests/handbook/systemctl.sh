@@ -9,8 +9,9 @@ mapfile -t settings < <(unit Environment && grep '^[A-Z]' "$(unit EnvironmentFil
 case "$*" in
   'start ticketing-server' | 'enable --now ticketing-server')
     install -d -m 700 -o "$(unit User)" -g "$(unit Group)" "/var/lib/$(unit StateDirectory)" "/run/$(unit RuntimeDirectory)"
+    read -ra start < <(unit ExecStart)
     env "${settings[@]}" "${daemon[@]}" --start --background --make-pidfile --notify-await --output /run/server.log \
-      --chuid "$(unit User)" --umask "$(unit UMask)" --startas "$(command -v ticketing-server)"
+      --chuid "$(unit User)" --umask "$(unit UMask)" --startas "$(command -v ticketing-server)" -- "${start[@]:1}"
     ;;
   'stop ticketing-server') "${daemon[@]}" --stop --retry TERM/90 --remove-pidfile ;;
   'reload ticketing-server')

@@ -4,7 +4,7 @@ use crate::commands::output::{print_in_background, report_as};
 use crate::commands::{
     certificates, check, cluster, dev, drain, history, init, locks, release, status, step_down,
 };
-use crate::config::{self, LogFormat, Reading, Settings};
+use crate::config::{self, ConfigError, EnvFiles, LogFormat, Reading, Settings};
 use crate::lifecycle::role::End;
 use crate::lifecycle::server::Server;
 use crate::lifecycle::start_error::StartError;
@@ -26,6 +26,7 @@ use crate::raise_file_limit;
 use crate::storage::directory::{Origin, StateError};
 use clap::{CommandFactory, Parser, Subcommand};
 use std::backtrace::{Backtrace, BacktraceStatus};
+use std::path::PathBuf;
 use std::process::ExitCode;
 use std::thread;
 use tracing::{Level, info, warn};
@@ -47,6 +48,12 @@ const EXIT_DIVERGED: u8 = 4;
 struct Arguments {
     #[command(subcommand)]
     command: Option<Command>,
+    /// Path of the systemd service's EnvironmentFile. The server refuses to start if a setting in
+    /// this file is missing from the environment. The file is only compared, not loaded.
+    // The server compares the file itself, because systemd would retry a failed `ExecStartPre`
+    // forever. `RestartPreventExitStatus` only applies to the main process.
+    #[arg(long, value_name = "FILE")]
+    expect_env: Option<PathBuf>,
     #[command(flatten)]
     settings: Settings,
 }
@@ -131,14 +138,21 @@ pub fn main() -> ExitCode {
         arguments.settings.env_files = env_files;
         let starts = matches!(arguments.command, None | Some(Command::Check(_)));
         faults.extend(arguments.settings.unsupported(starts));
+
+        if let (None, Some(path)) = (&arguments.command, &arguments.expect_env) {
+            // The unit runs `check` first, which logs the warnings.
+            let mut lost = Vec::new();
+            EnvFiles::compare(path, &mut lost, &mut Vec::new());
+            faults.extend(lost.into_iter().map(ConfigError::Value));
+        }
     }
 
     let format = format_of_errors(arguments.as_ref());
     let result = match arguments {
-        Some(Arguments { command: Some(Command::Check(command)), settings }) => {
-            check::run(&command, &settings, &faults, &dropped)
+        Some(Arguments { command: Some(Command::Check(command)), expect_env, settings }) => {
+            check::run(command.expect_env.or(expect_env).as_deref(), &settings, &faults, &dropped)
         }
-        Some(Arguments { command, settings }) if faults.is_empty() => match command {
+        Some(Arguments { command, settings, .. }) if faults.is_empty() => match command {
             Some(Command::Certificates(command)) => certificates::run(&command),
             Some(Command::Cluster(command)) => cluster::run(&command, &settings),
             Some(Command::Dev(command)) => {
@@ -169,7 +183,7 @@ pub fn main() -> ExitCode {
 /// while a subcommand's errors are plain text for people to read.
 fn format_of_errors(arguments: Option<&Arguments>) -> LogFormat {
     match arguments {
-        Some(Arguments { command: None, settings }) => settings.log_format,
+        Some(Arguments { command: None, settings, .. }) => settings.log_format,
         Some(_) => LogFormat::Text,
         None => {
             let name = std::env::var("TICKETING_LOG_FORMAT").unwrap_or_default();

@@ -4,7 +4,7 @@ use crate::commands::output::{print, print_warnings, report};
 use crate::config::{ConfigError, EnvFiles, Settings};
 use crate::lifecycle::check::{Findings, check};
 use std::ffi::OsString;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
 #[derive(clap::Args)]
@@ -12,19 +12,19 @@ pub(crate) struct Arguments {
     /// Path of the systemd service's EnvironmentFile. The check fails if a setting in this file is
     /// missing from the environment. The file is only compared, not loaded.
     #[arg(long, value_name = "FILE")]
-    expect_env: Option<PathBuf>,
+    pub(crate) expect_env: Option<PathBuf>,
 }
 
 /// Runs the check and prints its findings, with errors and warnings on standard error. The exit
 /// code is 0 if there are no errors.
 pub(crate) fn run(
-    arguments: &Arguments,
+    expect_env: Option<&Path>,
     settings: &Settings,
     config_faults: &[ConfigError],
     dropped: &[OsString],
 ) -> Result<ExitCode, Box<dyn std::error::Error>> {
     let Findings { mut faults, mut warnings, notes } = check(settings, config_faults, dropped);
-    if let Some(path) = &arguments.expect_env {
+    if let Some(path) = expect_env {
         EnvFiles::compare(path, &mut faults, &mut warnings);
     }
 

@@ -5,14 +5,15 @@
 //! as flags.
 
 use super::check::check_environment;
-use super::env_syntax::{self, Assignment, Content, Value};
+use super::env_syntax::{self, Assignment, Content};
+use super::joined::{STATE_DIR, precaution};
 use super::{ConfigError, Secret, Settings};
 use crate::limits::ENV_FILE_SIZE_BYTES_MAX;
 use clap::{Arg, ArgAction, CommandFactory, value_parser};
 use std::collections::BTreeMap;
 use std::ffi::{OsStr, OsString};
 use std::fs::File;
-use std::io::{ErrorKind, Read};
+use std::io::{self, ErrorKind, Read};
 use std::path::{Path, PathBuf};
 use ticketing_auth::{decode, excerpt, is_url, trimmed_lines, visible_path};
 
@@ -43,7 +44,8 @@ pub(crate) struct EnvFiles {
 #[derive(Clone, Debug)]
 struct Variable {
     value: Secret,
-    is_literal: bool,
+    /// See [`Assignment::is_plain`].
+    is_plain: bool,
     /// The file and line that set the variable, for messages.
     place: String,
 }
@@ -64,7 +66,17 @@ impl EnvFiles {
         let paths = matches.try_get_many::<PathBuf>(LONG).ok().flatten().into_iter().flatten();
 
         for path in paths.filter(|path| !is_url(path)) {
-            faults.extend(files.add(path, environment).err().map(ConfigError::Value));
+            let fault = match read_file(path) {
+                Ok(bytes) => {
+                    let Content { bad_values, fault, wrong_kind, .. } =
+                        files.add(path, &bytes, environment);
+                    let bad_value = bad_values.into_iter().next().map(|(line, _, it)| (line, it));
+                    let first = bad_value.or(fault).or(wrong_kind);
+                    first.map(|(line, text)| format!("{}: {text}", place(path, line)))
+                }
+                Err(error) => Some(format!("--{LONG}: {}: {}", visible_path(path), advise(&error))),
+            };
+            faults.extend(fault.map(ConfigError::Value));
         }
 
         let unknown = files.variables.iter().filter_map(|(name, Variable { value, place, .. })| {
@@ -76,40 +88,21 @@ impl EnvFiles {
         files
     }
 
-    fn add(&mut self, path: &Path, environment: &[(OsString, OsString)]) -> Result<(), String> {
-        let file = visible_path(path);
-        let mut content = Vec::new();
-        File::open(path)
-            .and_then(|opened| {
-                opened.take(ENV_FILE_SIZE_BYTES_MAX as u64 + 1).read_to_end(&mut content)
-            })
-            .map_err(|error| {
-                format!(
-                    "--{LONG}: {file}: {error}; check that the file exists and that this user can \
-                     read it"
-                )
-            })?;
-        if content.len() > ENV_FILE_SIZE_BYTES_MAX {
-            let problem = format!("larger than {ENV_FILE_SIZE_BYTES_MAX} bytes");
-            return Err(format!(
-                "--{LONG}: {file}: {problem}; expected a text file with NAME=VALUE lines"
-            ));
+    /// Adds a file's variables and warnings. Returns the rest of its content, which has the errors.
+    fn add(&mut self, path: &Path, bytes: &[u8], environment: &[(OsString, OsString)]) -> Content {
+        let mut content = env_syntax::parse(bytes);
+        let message = |line, text: &str| format!("{}: {text}", place(path, line));
+        let warnings = content.warnings.drain(..).take(MESSAGE_COUNT_MAX);
+        self.warnings.extend(warnings.map(|(line, text)| message(line, text)));
+        if content.assignments.is_empty() {
+            self.warnings.extend(yaml_warning(bytes).map(|(line, text)| message(line, &text)));
         }
 
-        let Content { assignments, warnings, fault } = env_syntax::parse(&content);
-        let message = |(line, text)| format!("{file}, line {line}: {text}");
-        self.warnings.extend(warnings.into_iter().take(MESSAGE_COUNT_MAX).map(message));
-        if assignments.is_empty() {
-            let warning = yaml_warning(&content);
-            self.warnings
-                .extend(warning.map(|(line, text)| format!("{file}, line {line}: {text}")));
-        }
-
-        for Assignment { line, name, value } in assignments {
-            let place = format!("{file}, line {line}");
-            if let Some(Value { text, is_literal }) = value {
+        for Assignment { line, name, value, is_plain } in content.assignments.drain(..) {
+            let place = place(path, line);
+            if let Some(text) = value {
                 let Ok(value) = text.parse();
-                self.variables.insert(name, Variable { value, is_literal, place });
+                self.variables.insert(name, Variable { value, is_plain, place });
             } else if !self.variables.contains_key(&name)
                 && environment.iter().all(|(other, _)| *other != *name)
             {
@@ -121,40 +114,54 @@ impl EnvFiles {
             }
         }
 
-        fault.map_or(Ok(()), |(line, text)| Err(format!("{file}, line {line}: {text}")))
+        content
     }
 
     /// Compares an env file with the environment, to find settings that its loader (such as
-    /// systemd) has dropped or altered. The messages never show values, which may be secrets.
+    /// systemd) has dropped or altered. Each of the `faults` stops a start, so they only report
+    /// settings that are lost. The messages never show values, which may be secrets.
     pub(crate) fn compare(path: &Path, faults: &mut Vec<String>, warnings: &mut Vec<String>) {
-        let environment: Vec<_> = std::env::vars_os().collect();
-        let mut file = Self::default();
-        match File::open(path) {
-            Ok(_) => faults.extend(file.add(path, &environment).err()),
+        let bytes = read_file(path).unwrap_or_else(|error| {
             // The service's env file is optional. Other errors are only warnings, because systemd
             // reads the file as root.
-            Err(error) if error.kind() == ErrorKind::NotFound => {}
-            Err(error) => warnings.push(format!(
-                "{}: {error}, so its settings cannot be compared with the environment; make the \
-                 file readable by this user",
-                visible_path(path)
-            )),
-        }
+            if error.kind() != ErrorKind::NotFound {
+                let file = visible_path(path);
+                let problem = "its settings cannot be compared with the environment";
+                warnings.push(format!("{file}: {problem}: {}", advise(&error)));
+            }
+            Vec::new()
+        });
+
+        let mut file = Self::default();
+        let Content { bad_values, fault, wrong_kind, .. } =
+            file.add(path, &bytes, &Vec::from_iter(std::env::vars_os()));
+        let message = |(line, text)| format!("{}: {text}", place(path, line));
         warnings.append(&mut file.warnings);
+        warnings.extend(wrong_kind.map(message));
+        for (line, name, text) in bad_values {
+            let has_arrived = std::env::var_os(name).is_some();
+            if has_arrived { &mut *warnings } else { &mut *faults }.push(message((line, text)));
+        }
+        faults.extend(fault.map(message));
 
         let settings = Settings::command();
         for name in settings.get_arguments().filter_map(|arg| arg.get_env()?.to_str()) {
-            let Some(Variable { value, place, .. }) = file.variables.get(name) else { continue };
+            let Some(Variable { value, is_plain, place }) = file.variables.get(name) else {
+                continue;
+            };
             let remedy = "put only NAME=VALUE on the line, without `export` or a comment";
             match std::env::var_os(name) {
-                None => faults
-                    .push(format!("{place}: {name} is not being passed to the server; {remedy}")),
+                Some(received) if is_same(&received, value.reveal()) => {}
                 // Only a warning, because another env file may override the value on purpose.
-                Some(received) if !is_same(&received, value.reveal()) => warnings.push(format!(
+                Some(_) if *is_plain => warnings.push(format!(
                     "{place}: the server is getting a different value for {name}; unless you are \
                      overriding it on purpose, {remedy}"
                 )),
-                Some(_) => {}
+                // If systemd has skipped the line, the unit or an earlier line may set the variable.
+                _ => faults.push(format!(
+                    "{place}: {name} is not being passed to the server; {remedy}{}",
+                    precaution(name == STATE_DIR)
+                )),
             }
         }
     }
@@ -199,16 +206,34 @@ impl EnvFiles {
         self.variables.get(name).map(|variable| &*variable.place)
     }
 
-    /// Whether the variable's value is quoted or escaped so that a placeholder in it, such as
-    /// `${NAME}`, is meant literally.
-    pub(super) fn is_literal(&self, name: &str) -> bool {
-        self.variables.get(name).is_some_and(|variable| variable.is_literal)
-    }
-
     /// Warnings about lines that were skipped, or that other programs would parse differently.
     pub(super) fn warnings(&self) -> &[String] {
         &self.warnings
     }
+}
+
+fn read_file(path: &Path) -> io::Result<Vec<u8>> {
+    let mut bytes = Vec::new();
+    File::open(path)?.take(ENV_FILE_SIZE_BYTES_MAX as u64 + 1).read_to_end(&mut bytes)?;
+    if bytes.len() > ENV_FILE_SIZE_BYTES_MAX {
+        Err(ErrorKind::FileTooLarge.into())
+    } else {
+        Ok(bytes)
+    }
+}
+
+/// Describes an error of [`read_file`], and says what to do.
+fn advise(error: &io::Error) -> String {
+    match error.kind() {
+        ErrorKind::FileTooLarge => format!(
+            "larger than {ENV_FILE_SIZE_BYTES_MAX} bytes; expected a text file with NAME=VALUE lines"
+        ),
+        _ => format!("{error}; check that the file exists and that this user can read it"),
+    }
+}
+
+fn place(path: &Path, line: usize) -> String {
+    format!("{}, line {line}", visible_path(path))
 }
 
 /// Finds the first line such as `state-dir: data`, which names one of our flags. Returns its number

@@ -1,4 +1,4 @@
-//! Finds the words, quotes and comments in the value of an env file's variable.
+//! Finds the quotes and comments in the value of an env file's variable.
 
 /// Whether the rest of a line is blank or a comment.
 pub(super) fn is_end(rest: &str) -> bool {
@@ -10,13 +10,6 @@ pub(super) fn open_quote(value: &str) -> Option<char> {
     let mut rest = value.trim_start().chars();
     let quote = rest.next().filter(|first| "\"'`".contains(*first))?;
     after_quote(rest.as_str(), quote).is_none().then_some(quote)
-}
-
-/// Whether the whole word is inside one pair of quotes.
-pub(super) fn is_quoted(word: &str) -> bool {
-    let mut rest = word.chars();
-    let quote = rest.next().filter(|first| "\"'`".contains(*first));
-    quote.and_then(|quote| after_quote(rest.as_str(), quote)).is_some_and(is_end)
 }
 
 /// Returns the text after the closing `quote`, or `None` if the line has no closing quote.
@@ -34,25 +27,10 @@ pub(super) fn after_quote(text: &str, quote: char) -> Option<&str> {
     }
 }
 
-/// Splits a value as a shell does, up to a comment. The words keep their quotes, and only the first
-/// may be empty.
-pub(super) fn words(value: &str) -> Vec<&str> {
-    let mut quote = None;
-    let mut is_escaped = false;
-    let is_gap = |each: char| {
-        match (std::mem::take(&mut is_escaped), quote, each) {
-            (true, ..) => {}
-            (_, None | Some('"'), '\\') => is_escaped = true,
-            (_, Some(open), _) => quote = Some(open).filter(|open| *open != each),
-            (_, None, '"' | '\'') => quote = Some(each),
-            (_, None, _) => return each.is_whitespace() || each == ';',
-        }
-        false
-    };
-    let mut words = value.split(is_gap);
-    let first = words.next();
-    let further = words.filter(|word| !word.is_empty()).take_while(|word| !word.starts_with('#'));
-    first.into_iter().chain(further).collect()
+/// Splits an unquoted value from the comment that follows it, which may be empty.
+pub(super) fn split_comment(text: &str) -> (&str, &str) {
+    let start = text.match_indices('#').find(|(at, _)| text[..*at].ends_with(char::is_whitespace));
+    text.split_at(start.map_or(text.len(), |(at, _)| at))
 }
 
 /// Replaces each quoted part of `text` with empty quotes. A quote that isn't closed is plain text.
@@ -61,7 +39,16 @@ pub(super) fn without_quoted(mut text: &str) -> String {
     while let Some(first) = text.chars().next() {
         text = &text[first.len_utf8()..];
         plain.push(first);
-        if let Some(after) = "\"'`".contains(first).then(|| after_quote(text, first)).flatten() {
+
+        // In `don't editNAME='value'`, the second quote opens a value rather than closing anything.
+        let opens_value = |after: &str| {
+            text[..text.len() - after.len() - 1].ends_with('=')
+                && after.starts_with(|next: char| next.is_alphanumeric() || "/.[".contains(next))
+        };
+        if "\"'`".contains(first)
+            && let Some(after) = after_quote(text, first)
+            && !opens_value(after)
+        {
             text = after;
             plain.push(first);
         }

@@ -3,6 +3,7 @@
 use super::env_syntax::contains_setting;
 use clap::Command;
 use std::ffi::OsString;
+use std::path::Path;
 use ticketing_auth::is_misplaced_secret;
 
 /// Hides the settings that are irrelevant to the subcommand in `arguments` from the help. Flags
@@ -53,13 +54,19 @@ fn meaning_for_commands(long: &str) -> Option<&'static str> {
 }
 
 /// Hides a variable's value from the help if it was mistakenly set to a URL, a private key or a
-/// token, or if it has swallowed another setting, which may be a token.
+/// token, or if it has swallowed another setting, which may be a token. The path of a token file
+/// is only shown if that file exists.
 pub(super) fn hide_secrets(command: Command) -> Command {
     command.mut_args(|arg| {
+        let is_token_file = arg.get_long().is_some_and(|long| long.ends_with("token-file"));
         let is_secret = arg.get_env().and_then(std::env::var_os).is_some_and(|value| {
             // Search the whole value, because a URL may be a later item in a list.
             let text = value.to_string_lossy();
-            text.contains("://") || contains_setting(&text) || is_misplaced_secret(value.as_ref())
+            let path = Path::new(&value);
+            text.contains("://")
+                || contains_setting(&text)
+                || is_misplaced_secret(path)
+                || is_token_file && !path.exists()
         });
         if is_secret { arg.hide_env_values(true) } else { arg }
     })

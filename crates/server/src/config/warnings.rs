@@ -3,7 +3,7 @@
 use super::Settings;
 use super::env_syntax::contains_assignment;
 use super::joined::leave_state_dir;
-use ticketing_auth::{Lookalike, TokenList, has_placeholder, path_warning, without_url_tokens};
+use ticketing_auth::{TokenList, path_warning, visible_path, without_url_tokens};
 
 /// How to correct a mistake in the state directory's path.
 fn state_dir_remedy() -> String {
@@ -33,8 +33,13 @@ impl Settings {
                 "TICKETING_STATE_DIR" => &state_dir_remedy(),
                 _ => "set it to the exact path",
             };
-            let found = self.place(name, &path.to_string_lossy()).zip(path_warning(path));
-            warnings.extend(found.map(|(place, warning)| format!("{place}: {warning}; {remedy}")));
+            let Some(mut warning) = path_warning(path) else { continue };
+
+            // If a token file doesn't exist, its path may be the token itself.
+            if name.ends_with("TOKEN_FILE") && !path.exists() {
+                warning = warning.replacen(&format!("path {}", visible_path(path)), "path", 1);
+            }
+            warnings.push(format!("{}: {warning}; {remedy}", self.place(name)));
         }
 
         // This finds what `joined` doesn't refuse, such as another program's variable. Leave the
@@ -52,33 +57,23 @@ impl Settings {
         for (name, token) in tokens {
             // Skip a token that is refused. It is reported as an error when the tokens are loaded.
             if let Some(token) = token
-                && let Some(place) = self.place(name, token.reveal())
-                && let Ok(list) = TokenList::from_value(&place, token.reveal())
+                && let Ok(list) = TokenList::from_value(&self.place(name), token.reveal())
                 && !(list.guessable().is_some() && self.is_reachable())
             {
                 warnings.extend_from_slice(list.warnings());
             }
         }
 
-        if let Some(keys) = &self.log_grants {
-            let found = self.place("TICKETING_LOG_GRANTS", &keys.to_string()).zip(keys.warning());
-            warnings.extend(found.map(|(place, warning)| format!("{place}: {warning}")));
+        if let Some(warning) = self.log_grants.as_ref().and_then(|keys| keys.warning()) {
+            warnings.push(format!("{}: {warning}", self.place("TICKETING_LOG_GRANTS")));
         }
 
         warnings.iter().map(|warning| without_url_tokens(warning)).collect()
     }
 
     /// The prefix for a message about a setting: its env file and line, if any, and its name.
-    /// Returns `None` to suppress the message if the value contains a placeholder such as `${NAME}`
-    /// that the env file quotes as literal text.
-    pub(crate) fn place(&self, name: &str, value: &str) -> Option<String> {
-        let is_placeholder = has_placeholder(value)
-            || Lookalike::of(value.as_bytes()) == Some(Lookalike::Placeholder);
-        match self.env_files.place_of(name) {
-            _ if self.env_files.is_literal(name) && is_placeholder => None,
-            Some(place) => Some(format!("{place}: {name}")),
-            None => Some(name.to_owned()),
-        }
+    pub(crate) fn place(&self, name: &str) -> String {
+        self.env_files.place_of(name).map_or(name.to_owned(), |place| format!("{place}: {name}"))
     }
 }
 
@@ -97,7 +92,9 @@ mod tests {
         let warnings = Settings::parse_from(["server".into()].into_iter().chain(flags)).warnings();
         assert_eq!(warnings.len(), paths.len());
         for variable in paths.iter().filter_map(|arg| arg.get_env()) {
-            let start = format!(r"{}: the path /odd\r has invisible", variable.display());
+            let name = variable.to_string_lossy();
+            let shown = if name.ends_with("TOKEN_FILE") { "" } else { r" /odd\r" };
+            let start = format!("{name}: the path{shown} has invisible");
             assert!(warnings.iter().any(|warning| warning.starts_with(&start)), "{start}");
         }
     }

@@ -61,7 +61,7 @@ impl TokenSettings {
                 continue;
             };
 
-            let place = settings.place(variable, token.reveal()).unwrap_or(variable.into());
+            let place = settings.place(variable);
             let list = TokenList::from_value(&place, token.reveal()).map_err(|it| it.to_string());
             let list = list.and_then(|list| match list.guessable() {
                 Some(fault) if is_reachable => Err(fault.to_owned()),

@@ -101,7 +101,7 @@ fn a_file_that_other_programs_share_is_read() {
     let path = home.path().join(".env");
     let state = home.path().join("state");
     let text = text.replace("=state", &format!("='{}'", state.display()));
-    fs::write(&path, text + "export A=1 TICKETING_DURABLE=true\n").expect("written");
+    fs::write(&path, text + "export TICKETING_DURABLE=true\n").expect("written");
     assert!(run(&["init", "--env-file", path.to_str().expect("text")], &[]).status.success());
     let server = Server::start(&["--env-file", path.to_str().expect("text")]);
     assert!(server.line().contains(" durable=on"), "{}", server.line());
@@ -134,7 +134,7 @@ fn on_loopback_text_that_is_no_secret_is_warned_of_in_the_log_the_check_and_the_
         ("TICKETING_TOKEN=\"s3cr3t-shop-${SECRET}\"", token),
         ("TICKETING_STATE_DIR=HOME/${NODE}", "a.env, line 2: TICKETING_STATE_DIR: the path "),
         ("TICKETING_TOKEN_FILE=HOME/key.pem", "key.pem: line 1: this looks like a PEM file"),
-        ("DB_PASSWORD=\"s3cr3t\"TICKETING_DURABEL=true", "a.env, line 2: a setting is part of"),
+        ("TICKETING_TOKEN='${SECRET_OF_THE_SHOP}'", token),
         ("TICKETING_DURABLE", "a.env, line 2: TICKETING_DURABLE has no value"),
     ] {
         for report in reports(&format!("OTHER=1\n{line}")) {
@@ -165,7 +165,8 @@ fn beyond_loopback_a_guessable_token_stops_the_start_and_the_check() {
         ("\"s3cr3t-shop-${SECRET}\"", true),
         ("/run/secrets/s3cr3t", true),
         ("'/run/secrets/s3cr3t'", true),
-        ("'$(openssl rand -hex 32)'", false),
+        ("'$(openssl rand -hex 32)'", true),
+        ("\"change-me-before-launch\"", true),
         (TOKEN, false),
     ] {
         for errors in refusals(&format!("TICKETING_TOKEN={value}"), beyond, &[]) {
@@ -232,10 +233,14 @@ fn no_message_shows_a_token_that_was_joined_to_a_setting() {
 }
 
 #[test]
-fn single_quotes_keep_a_placeholder_without_a_warning() {
-    let text = "TICKETING_TOKEN='${SECRET_OF_THE_SHOP}'\nTICKETING_STATE_DIR='HOME/${NODE}'";
-    for report in [text, "TICKETING_TOKEN='__SHOP_TOKEN_VALUE__'"].into_iter().flat_map(reports) {
-        assert!(!report.contains("a.env") && !report.contains("placeholder"), "{report}");
+fn the_settings_do_not_show_the_path_of_a_missing_token_file() {
+    for name in ["TOKEN_FILE", "PEER_TOKEN_FILE", "OPERATOR_TOKEN_FILE"] {
+        let name = format!("TICKETING_{name}");
+        let variables = [(&*name, "\"s3cr3t-4b1d-9f0e\"".to_owned())];
+        assert!(!run(&["--help"], &variables).output.contains("s3cr3t"), "{name}");
+
+        let errors = run(&["check", "--listen", "127.0.0.1:0"], &variables).errors;
+        assert!(errors.contains(&format!("{name}: the path has quotes")), "{errors}");
     }
 }
 
@@ -278,6 +283,47 @@ fn check_reports_the_settings_of_a_file_that_have_not_arrived() {
         let Ended { status, errors, .. } = run_with(files, &line, &variables);
         assert_eq!((status.code(), errors.is_empty()), (Some(code), words.is_empty()), "{errors}");
         assert!(errors.contains(words) && !errors.contains(TOKEN), "{errors}");
+    }
+}
+
+#[test]
+fn the_service_only_refuses_to_start_if_a_setting_is_lost() {
+    let unit = include_str!("../../../../../packaging/ticketing-server.service");
+    let start = unit.lines().find_map(|line| line.strip_prefix("ExecStart=")).expect("a command");
+    let (_, flags) = start.split_once(' ').expect("flags");
+    let flags = flags.replace("/etc/ticketing/server.env", "a.env");
+    let variables = [("TICKETING_MAX_KEYS", "12")];
+
+    for file in [
+        "export TICKETING_TOKEN=s3cr3t",
+        "export TICKETING_TOKEN='s3cr3t",
+        "export TICKETING_MAX_KEYS=5",
+        "TICKETING_MAX_KEYS: 5",
+        "# The end.TICKETING_TOKEN=s3cr3t",
+        "A=1TICKETING_MAX_KEYS=5",
+        "TICKETING_MAX_KEYS='1'2\nexport TICKETING_TOKEN=s3cr3t",
+    ] {
+        for (command, code) in [("", 78), (" check", 1)] {
+            let line = format!("{flags} --listen 127.0.0.1:0{command}");
+            let Ended { status, errors, .. } = run_with([file.as_bytes(), b""], &line, &variables);
+            assert_eq!(status.code(), Some(code), "{file}: {errors}");
+            assert!(errors.contains("a.env, line ") && !errors.contains("s3cr3t"), "{errors}");
+        }
+    }
+
+    let home = TempDir::new().expect("a directory");
+    for (name, file) in [
+        ("same", Some("export TICKETING_MAX_KEYS=12\nexport A=1")),
+        ("overridden", Some("TICKETING_MAX_KEYS=5")),
+        ("only-for-systemd", Some("TICKETING_MAX_KEYS='1'2")),
+        ("prose", Some("nothing here yet")),
+        ("missing", None),
+        ("same/unreadable", None),
+    ] {
+        let path = home.path().join(name);
+        file.inspect(|text| fs::write(&path, text).expect("written"));
+        let path = path.to_str().expect("text");
+        Server::start_with(&["--listen", "127.0.0.1:0", "--expect-env", path], &variables).stop();
     }
 }
 
