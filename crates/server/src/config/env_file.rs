@@ -157,7 +157,7 @@ impl EnvFiles {
                     "{place}: the server is getting a different value for {name}; unless you are \
                      overriding it on purpose, {remedy}"
                 )),
-                // If systemd has skipped the line, the unit or an earlier line may set the variable.
+                // After a skipped line, the variable may still be set by the unit or another line.
                 _ => faults.push(format!(
                     "{place}: {name} is not being passed to the server; {remedy}{}",
                     precaution(name == STATE_DIR)
@@ -226,7 +226,8 @@ fn read_file(path: &Path) -> io::Result<Vec<u8>> {
 fn advise(error: &io::Error) -> String {
     match error.kind() {
         ErrorKind::FileTooLarge => format!(
-            "larger than {ENV_FILE_SIZE_BYTES_MAX} bytes; expected a text file with NAME=VALUE lines"
+            "larger than {ENV_FILE_SIZE_BYTES_MAX} bytes; expected a text file with NAME=VALUE \
+             lines"
         ),
         _ => format!("{error}; check that the file exists and that this user can read it"),
     }
