@@ -106,8 +106,8 @@ static void check(char *rest) {
 int main(void) {
     static char line[LINE_SIZE_BYTES_MAX];
     while (fgets(line, sizeof line, stdin) != NULL) {
-        line[strcspn(line, "\n")] = 0;
-        check(line);
+        char *rest = line;
+        check(text_take(&rest, '\n'));
     }
     return 0;
 }
