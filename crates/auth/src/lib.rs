@@ -5,13 +5,12 @@
 //! made for, since its layout belongs to the protocol.
 //!
 //! ```
-//! use ticketing_auth::{ClientToken, TokenSet};
+//! use ticketing_auth::ClientToken;
 //!
-//! let accepted = TokenSet::from_value("TICKETING_TOKEN", "2f81cd60b5a94e07")?;
-//! let client = ClientToken::new(b"2f81cd60b5a94e07")?;
-//! let proof = client.prove(b"handshake message");
-//! assert!(accepted.verify(b"handshake message", &proof));
-//! assert!(!accepted.verify(b"another message", &proof));
+//! let token = ClientToken::new(b"2f81cd60b5a94e07")?;
+//! let proof = token.prove(b"handshake message");
+//! assert!(token.accepts(b"handshake message", &proof));
+//! assert!(!token.accepts(b"another message", &proof));
 //! # Ok::<(), Box<dyn std::error::Error>>(())
 //! ```
 #![forbid(unsafe_code)]
@@ -30,7 +29,6 @@ mod pem;
 mod text;
 mod token;
 mod token_list;
-mod token_set;
 #[cfg(feature = "certificates")]
 mod trust;
 mod unfilled;
@@ -56,7 +54,6 @@ pub use pem::{Pem, PemFault};
 pub use text::{bare, is_blank, trimmed_lines};
 pub use token::{ClientToken, PROOF_SIZE_BYTES};
 pub use token_list::{TokenForms, TokenList};
-pub use token_set::TokenSet;
 #[cfg(feature = "certificates")]
 pub use trust::{Overreach, Trust};
 pub use unfilled::{has_placeholder, is_unfilled_token};

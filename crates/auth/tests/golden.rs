@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 use std::path::Path;
-use ticketing_auth::{ClientToken, PROOF_SIZE_BYTES, SINGLE_FINGERPRINT, TokenSet};
+use ticketing_auth::{ClientToken, PROOF_SIZE_BYTES, SINGLE_FINGERPRINT};
 
 fn unhex(text: &Value) -> Vec<u8> {
     base16ct::lower::decode_vec(text.as_str().expect("a text")).expect("hex digits")
@@ -36,11 +36,10 @@ fn proofs_match_the_vectors() {
 #[test]
 fn invalid_proofs_are_rejected() {
     for case in cases("invalid-proof.json") {
-        let token = String::from_utf8(unhex(&case["fields"]["token_hex"])).expect("text");
-        let set = TokenSet::from_value("token", &token).expect("a valid token");
+        let token = ClientToken::new(&unhex(&case["fields"]["token_hex"])).expect("a valid token");
         let message = unhex(&case["fields"]["message_hex"]);
-        assert!(set.verify(&message, &set.newest().prove(&message)), "{}", case["id"]);
-        assert!(!set.verify(&message, &proof(&case)), "{}", case["id"]);
+        assert!(token.accepts(&message, &token.prove(&message)), "{}", case["id"]);
+        assert!(!token.accepts(&message, &proof(&case)), "{}", case["id"]);
     }
 }
 

@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 use std::path::Path;
-use ticketing_auth::{ClientToken, PeerSide, PeerTokens, TokenError, TokenList, TokenSet};
+use ticketing_auth::{ClientToken, PeerSide, PeerTokens, TokenError, TokenList};
 
 fn unhex(text: &Value) -> Vec<u8> {
     base16ct::lower::decode_vec(text.as_str().expect("a text")).expect("hex digits")
@@ -21,15 +21,11 @@ fn cases() -> Vec<Value> {
     cases
 }
 
-fn read<T>(
-    case: &Value,
-    from_content: fn(&Path, &[u8]) -> Result<T, TokenError>,
-    from_value: fn(&str, &str) -> Result<T, TokenError>,
-) -> Result<T, TokenError> {
+fn read(case: &Value) -> Result<TokenList, TokenError> {
     let bytes = unhex(&case["hex"]);
     match case["source"].as_str() {
-        Some("file") => from_content(Path::new("tokens"), &bytes),
-        _ => from_value("VARIABLE", str::from_utf8(&bytes).expect("text")),
+        Some("file") => TokenList::from_content(Path::new("tokens"), &bytes),
+        _ => TokenList::from_value("VARIABLE", str::from_utf8(&bytes).expect("text")),
     }
 }
 
@@ -40,7 +36,7 @@ fn expected_forms(case: &Value) -> Vec<Vec<Vec<u8>>> {
 #[test]
 fn every_case_gives_its_forms_and_messages() {
     for case in cases() {
-        let (forms, messages) = match read(&case, TokenList::from_content, TokenList::from_value) {
+        let (forms, messages) = match read(&case) {
             Ok(list) => {
                 let tokens = list.tokens().iter();
                 let forms = tokens.map(|token| token.forms().map(<[u8]>::to_vec).collect());
@@ -58,23 +54,19 @@ fn every_case_gives_its_forms_and_messages() {
 }
 
 #[test]
-fn servers_accept_all_forms_and_clients_try_the_literal_one_first() {
+fn clients_try_the_literal_form_of_the_first_token_first() {
     for case in cases().iter().filter(|case| case["expect"] == "ok") {
-        let set = read(case, TokenSet::from_content, TokenSet::from_value).expect("tokens");
-        let prove = |form: &Vec<u8>| ClientToken::new(form).expect("a token").prove(b"m");
-        let tokens = expected_forms(case);
-        assert_eq!(set.count(), tokens.len(), "{case}");
-        assert!(tokens.iter().flatten().all(|form| set.verify(b"m", &prove(form))), "{case}");
-        let tried = set.newest_forms().iter().map(|form| form.prove(b"m"));
-        assert!(tried.eq(tokens[0].iter().map(prove)), "{case}");
-        assert_eq!(set.newest().prove(b"m"), prove(&tokens[0][0]), "{case}");
+        let tried = read(case).expect("tokens").newest_forms();
+        let id = |form: &Vec<u8>| ClientToken::new(form).expect("a token").id();
+        let expected = expected_forms(case);
+        assert!(tried.iter().map(ClientToken::id).eq(expected[0].iter().map(id)), "{case}");
     }
 }
 
 #[test]
 fn peers_accept_all_forms_and_try_the_literal_ones_first() {
     for case in cases().iter().filter(|case| case["expect"] == "ok") {
-        let list = read(case, TokenList::from_content, TokenList::from_value).expect("tokens");
+        let list = read(case).expect("tokens");
         let peer = PeerTokens::new(list.tokens());
         let tokens = expected_forms(case);
         let nth = |at: usize| tokens.iter().filter_map(move |forms| forms.get(at));

@@ -8,7 +8,7 @@ use std::env::{self, VarError};
 use std::io::{self, IsTerminal};
 use std::path::PathBuf;
 use ticketing_auth::{
-    TokenSet, bare, is_url, path_warning, token_path_warning, visible_path, without_url_tokens,
+    TokenList, bare, is_url, path_warning, token_path_warning, visible_path, without_url_tokens,
 };
 use ticketing_client::{
     Broker, BrokerBuilder, COLON_ADVICE, Error, Hindrance, MISSING_TOKEN_ADVICE,
@@ -155,7 +155,7 @@ impl Settings {
             // files by path, so pass the path rather than the content.
             builder = match (&self.token_file, &tokens) {
                 (Some(path), _) => builder.token_file(path),
-                (None, Ok(Some(tokens))) => builder.token_set(tokens.clone()),
+                (None, Ok(Some(tokens))) => builder.token_list(tokens),
                 (None, _) => builder,
             };
             builder = builder.url_flag(url)?;
@@ -163,7 +163,7 @@ impl Settings {
 
         let tokens = match (tokens?, url_token_file) {
             (None, Some(path)) => {
-                Some(TokenSet::from_file("token_file in the URL", &path).map_err(usage)?)
+                Some(TokenList::from_file("token_file in the URL", &path).map_err(usage)?)
             }
             (tokens, _) => tokens,
         };
@@ -171,7 +171,7 @@ impl Settings {
             for warning in tokens.warnings() {
                 messages.say(format_args!("warning: {warning}"));
             }
-            builder = builder.token_set(tokens);
+            builder = builder.token_list(&tokens);
         }
         Ok(builder)
     }
@@ -222,13 +222,13 @@ impl Settings {
         }
     }
 
-    fn tokens(&self) -> Result<Option<TokenSet>, Failure> {
+    fn tokens(&self) -> Result<Option<TokenList>, Failure> {
         let tokens = match (env::var(TOKEN_VARIABLE), &self.token_file) {
             (Err(VarError::NotPresent), None) => return Ok(None),
             (Err(VarError::NotPresent), Some(path)) => {
-                TokenSet::from_file("--token-file (TICKETING_TOKEN_FILE)", path)
+                TokenList::from_file("--token-file (TICKETING_TOKEN_FILE)", path)
             }
-            (Ok(token), None) => TokenSet::from_value(TOKEN_VARIABLE, &token),
+            (Ok(token), None) => TokenList::from_value(TOKEN_VARIABLE, &token),
             (Err(VarError::NotUnicode(_)), None) => {
                 let remedy = "correct its value, or use --token-file";
                 return Err(usage(format!("{TOKEN_VARIABLE}: not valid UTF-8; {remedy}")));

@@ -6,7 +6,7 @@ use crate::config::tls::Tls;
 use crate::config::url::check_size;
 use crate::error::Error;
 use std::ffi::OsString;
-use ticketing_auth::{TokenSet, bare};
+use ticketing_auth::{TokenList, bare};
 
 /// A function that looks up an environment variable by name.
 pub(crate) struct Environment<'a>(pub(crate) &'a dyn Fn(&str) -> Option<OsString>);
@@ -43,8 +43,8 @@ impl Environment<'_> {
     fn token(&self) -> Result<Option<TokenSource>, Error> {
         match (self.text(VARIABLES.token)?, self.value(VARIABLES.token_file)?) {
             (Some(_), Some(_)) => Err(both(VARIABLES.token, VARIABLES.token_file)),
-            (Some(token), None) => match TokenSet::from_value(VARIABLES.token, &token) {
-                Ok(tokens) => Ok(Some(TokenSource::Read(tokens))),
+            (Some(token), None) => match TokenList::from_value(VARIABLES.token, &token) {
+                Ok(tokens) => Ok(Some(TokenSource::Read(tokens.newest_forms()))),
                 Err(error) => Err(Error::invalid(error.to_string())),
             },
             (None, path) => Ok(path.map(|path| TokenSource::File(path.into()))),

@@ -6,7 +6,7 @@ use crate::config::tls::Tls;
 use crate::error::Error;
 use std::fmt;
 use std::path::PathBuf;
-use ticketing_auth::{ClientToken, TokenFault, TokenSet};
+use ticketing_auth::{ClientToken, TokenFault};
 
 /// Where the servers are, and how to connect to them. Unset fields are empty or `None`.
 #[derive(Clone, Debug, Default)]
@@ -24,7 +24,7 @@ pub(crate) struct Settings {
 #[derive(Clone)]
 pub(crate) enum TokenSource {
     File(PathBuf),
-    Read(TokenSet),
+    Read(Vec<ClientToken>),
     Value(Result<ClientToken, TokenFault>),
 }
 
@@ -93,7 +93,7 @@ impl TokenSource {
             (Self::File(ours), Self::File(theirs)) => ours == theirs,
             (Self::Value(Ok(ours)), Self::Value(Ok(theirs))) => ours.id() == theirs.id(),
             (Self::Value(Ok(ours)), Self::Read(theirs)) => {
-                theirs.newest_forms().iter().any(|form| form.id() == ours.id())
+                theirs.iter().any(|form| form.id() == ours.id())
             }
             _ => false,
         }

@@ -8,7 +8,7 @@ use crate::commands::output::print_warnings;
 use crate::config::Settings;
 use std::env;
 use std::error::Error;
-use ticketing_auth::{TokenSet, bare, is_url};
+use ticketing_auth::{TokenList, bare, is_url};
 use ticketing_client::Broker;
 use ticketing_client::operator::Endpoint;
 
@@ -39,10 +39,12 @@ impl UrlFlag {
             |error: ticketing_client::Error| error.to_string().replace(" (TICKETING_URL)", "");
         let mut builder = Broker::builder().url_flag(url).map_err(explain)?;
         if let Some(path) = &settings.operator_token_file {
-            let tokens =
-                TokenSet::from_file("--operator-token-file (TICKETING_OPERATOR_TOKEN_FILE)", path)?;
+            let tokens = TokenList::from_file(
+                "--operator-token-file (TICKETING_OPERATOR_TOKEN_FILE)",
+                path,
+            )?;
             print_warnings(tokens.warnings());
-            builder = builder.token_set(tokens);
+            builder = builder.token_list(&tokens);
         }
         Ok(match <[Endpoint; 1]>::try_from(Endpoint::all(&builder)?) {
             Ok([single]) => Target::One(AdminClient::Remote(single)),
