@@ -75,8 +75,9 @@ fn check_access(path: &Path, shown: &Path, ownership: Ownership) -> Result<(), S
     match (check_state_dir(path), ownership) {
         (Ok(()), Ownership::Unclear) if !StateDir::has_files(path) => Err(format!(
             "TICKETING_STATE_DIR: {}: other users may write here, but a server that isn't root \
-             couldn't use the files that root would create; run this command as the server's user, \
-             or first run `install -d -m 700 -o USER {word}` with that user, even if it is root",
+             couldn't use the files that root would create; run this command as the server's user. \
+             Or, if nothing else uses this directory, first run `install -d -m 700 -o USER {word}` \
+             with that user, even if it is root",
             visible_path(shown)
         )),
         (Err(StateError::Io(file, error)), Ownership::Assumed { user })

@@ -19,6 +19,8 @@ use ticketing_auth::{decode, excerpt, is_url, trimmed_lines, visible_path};
 
 /// The long name of the `--env-file` flag.
 pub(super) const LONG: &str = "env-file";
+/// Where systemd puts the path of `StateDirectory=`, which is the unit's own state directory.
+const UNIT_STATE_DIR: &str = "STATE_DIRECTORY";
 /// Limit on the errors about unknown variables in env files, and separately on the warnings.
 const MESSAGE_COUNT_MAX: usize = 32;
 
@@ -150,10 +152,12 @@ impl EnvFiles {
                 continue;
             };
             let remedy = "put only NAME=VALUE on the line, without `export` or a comment";
+            let is_from_unit = name == STATE_DIR
+                && std::env::var_os(STATE_DIR) == std::env::var_os(UNIT_STATE_DIR);
             match std::env::var_os(name) {
                 Some(received) if is_same(&received, value.reveal()) => {}
                 // Only a warning, because another env file may override the value on purpose.
-                Some(_) if *is_plain => warnings.push(format!(
+                Some(_) if *is_plain && !is_from_unit => warnings.push(format!(
                     "{place}: the server is getting a different value for {name}; unless you are \
                      overriding it on purpose, {remedy}"
                 )),

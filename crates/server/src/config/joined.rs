@@ -46,7 +46,10 @@ pub(super) fn fault_in_comment(comment: &str) -> Option<String> {
 /// The sentence that follows a remedy, if that remedy changes the state directory.
 pub(super) fn precaution(changes_state_dir: bool) -> String {
     match changes_state_dir {
-        true => format!(". If the server has already run without it, {}", leave_state_dir()),
+        true => format!(
+            ". That changes {STATE_DIR}, so if the server has already run with this file, {}",
+            leave_state_dir()
+        ),
         false => String::new(),
     }
 }
@@ -69,6 +72,20 @@ fn find_setting(text: &str, counts: impl Fn(&str) -> bool) -> Option<String> {
     })
 }
 
-fn is_setting(name: &str) -> bool {
-    Settings::command().get_arguments().any(|arg| arg.get_env() == Some(name.as_ref()))
+pub(super) fn is_setting(name: &str) -> bool {
+    name.starts_with(PREFIX)
+        && Settings::command().get_arguments().any(|arg| arg.get_env() == Some(name.as_ref()))
+}
+
+/// Spells `text` as the names of variables are spelled.
+pub(super) fn as_variable(text: &str) -> String {
+    text.to_ascii_uppercase().replace(['-', '.'], "_")
+}
+
+/// Whether `text` has the name of a setting in upper or lower case.
+pub(super) fn mentions_setting(text: &str) -> bool {
+    let text = text.to_ascii_uppercase();
+    let is_in_name = |each: char| each.is_ascii_alphanumeric() || each == '_';
+    let mut names = text.match_indices(PREFIX).map(|(at, _)| &text[at..]);
+    names.any(|rest| rest.split(|each| !is_in_name(each)).next().is_some_and(is_setting))
 }

@@ -2,6 +2,7 @@
 //! value of a `token` or `token-file` line, or an unrecognised line. Errors and warnings never
 //! quote a prefix either, because every operator can read them in the status.
 
+mod invalid_edit;
 mod operator_line;
 
 use super::operator_rights::OperatorRights;
@@ -12,7 +13,7 @@ use crate::limits::{
     APPLICATION_NAME_SIZE_BYTES_MAX, APPLICATION_TOKEN_COUNT_MAX, RIGHTS_FILE_SIZE_BYTES_MAX,
 };
 use operator_line::OperatorLine;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -137,27 +138,6 @@ impl RightsFile {
             return Err(file.message(line, &fault));
         }
         file.check_exposure(exposed).map(|()| file)
-    }
-
-    /// Returns what stays in force if this file is replaced with the invalid `content`. Like a bad
-    /// token file, that adds nothing, but an edit of it still revokes what it no longer lists.
-    pub(super) fn without_deleted_lines(&self, content: &Result<Vec<u8>, String>) -> Self {
-        let text = decode(content.as_deref().unwrap_or_default()).unwrap_or_default();
-        let lines: BTreeSet<_> = trimmed_lines(&text).map(|line| words(line).join(" ")).collect();
-        let is_edited = self.sections.iter().any(|section| {
-            let occurs =
-                |(_, line): &_| matches!(line, TokenLine::Token(it) if it.occurs_in(&text));
-            lines.contains(&format!("application {}", section.name))
-                || section.tokens.iter().any(occurs)
-        });
-
-        let stays = |line| !is_edited || lines.contains(&self.granting_lines[&line]);
-        let mut rest = self.clone();
-        rest.sections
-            .iter_mut()
-            .for_each(|section| section.tokens.retain(|(line, _)| stays(*line)));
-        rest.operators.retain(|operator| stays(operator.line));
-        rest
     }
 
     /// Returns the applications and operators, and the lines that give them tokens. Token files

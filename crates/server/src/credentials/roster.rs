@@ -135,6 +135,7 @@ impl Roster {
                 Err(fault) => {
                     next.faults.push(fault);
                     is_rights_valid = false;
+                    let content = content.unwrap_or_default();
                     self.rights.as_ref().map(|rights| rights.without_deleted_lines(&content))
                 }
             };

@@ -6,7 +6,9 @@
 
 use super::tokens::{Form, Role};
 use std::path::{Path, PathBuf};
-use ticketing_auth::{ClientToken, Lookalike, TokenError, TokenFault, TokenForms, TokenList};
+use ticketing_auth::{
+    ClientToken, Lookalike, TOKEN_SIZE_BYTES_MIN, TokenError, TokenFault, TokenForms, TokenList,
+};
 
 const ONLY_COMMENTS: &str = "its token file has only comments, so it admits nobody; add a token \
                              that does not begin with #, or delete this line";
@@ -78,14 +80,21 @@ impl Source {
         // NUL bytes are what a crash leaves of a file that was being written.
         let text = ticketing_auth::decode(bytes).unwrap_or_default();
         let is_cut_off = self.is_cut_off_in(&text);
-        let is_edited = !is_cut_off && self.tokens.iter().any(|token| token.occurs_in(&text));
+        let is_replaced = !self.tokens.iter().any(|token| token.occurs_in(&text));
+        let is_edited = !(is_replaced || is_cut_off || ends_in_short_word(&text));
         // Even on loopback, an error page must not take the place of the tokens.
-        let is_strict = context.is_reachable || !self.tokens.is_empty() && !is_edited;
+        let is_strict = context.is_reachable || !self.tokens.is_empty() && is_replaced;
 
         let place = |text: &str| format!("{}{text}", self.heading);
         let parsed = match self.parse(path, content, is_strict) {
             _ if is_cut_off => {
                 Err(Unusable::Bad(self.describe("ends in the middle of a token; write it again")))
+            }
+            Ok(list) if is_replaced && self.would_turn_into_text(&list) => {
+                Err(Unusable::Bad(self.describe(
+                    "has text with spaces in place of its tokens, like an error page; if that is \
+                     the new token, add it beside an old one first",
+                )))
             }
             parsed => parsed,
         };
@@ -134,6 +143,15 @@ impl Source {
             && self.tokens.iter().all(|token| token.listed_in(last).is_none())
     }
 
+    /// Whether `list` has a token with a space, such as `Internal Server Error`, although the
+    /// tokens in force have none.
+    fn would_turn_into_text(&self, list: &TokenList) -> bool {
+        let has_space = |token: &TokenForms| token.forms().all(|form| form.contains(&b' '));
+        !self.tokens.is_empty()
+            && !self.tokens.iter().any(has_space)
+            && list.tokens().iter().any(has_space)
+    }
+
     /// A guessable token is a bad line if the check `is_strict`.
     fn parse(
         &self,
@@ -148,8 +166,8 @@ impl Source {
                     "its permissions and its path, which is relative to the rights file's directory"
                 }
                 false => {
-                    "the path and its permissions (a relative path starts from the working \
-                     directory)"
+                    "that the setting is a path and not the token itself, and the file's \
+                     permissions (a relative path starts from the working directory)"
                 }
             };
             Unusable::Absent(self.describe(&format!("cannot be read: {reason}; check {remedy}")))
@@ -188,4 +206,12 @@ impl Source {
             None => format!("{}: the token file {predicate}", self.setting),
         }
     }
+}
+
+/// Whether `text` stops, without a line break, in what may be the beginning of a new token.
+fn ends_in_short_word(text: &str) -> bool {
+    let last = text.rsplit(['\n', '\r']).next().unwrap_or_default();
+    last.len() < TOKEN_SIZE_BYTES_MIN
+        && last.starts_with(char::is_alphanumeric)
+        && !last.contains(' ')
 }

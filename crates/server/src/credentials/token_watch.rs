@@ -5,6 +5,7 @@ use super::loaded::{Occasion, ReadFile};
 use super::roster::{Roster, TokenSettings};
 use super::tokens::Tokens;
 use crate::config::Settings;
+use crate::limits::CREDENTIAL_SETTLE_CHECK_COUNT_MAX;
 use crate::log_targets;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -20,8 +21,8 @@ pub(super) struct TokenWatch {
     /// be read once.
     pipes: Contents,
     pub(super) in_force: Roster,
-    /// The result of the last check, if it still has to settle.
-    pending: Option<Roster>,
+    /// The result of the last check if it still has to settle, and how many checks have waited.
+    pending: Option<(Roster, u32)>,
     pub(super) tokens: Arc<Current<Tokens>>,
     pub(super) peer_tokens: Option<Arc<Current<PeerTokens>>>,
 }
@@ -61,9 +62,12 @@ impl TokenWatch {
 
         let next = reloaded(&self.in_force, &self.settings, &mut self.pipes.clone());
         let is_unchanged = next.is_equivalent(&self.in_force);
-        let is_settled = self.pending.take().is_some_and(|seen| next.is_equivalent(&seen));
+        let pending = self.pending.take();
+        let check_count = pending.as_ref().map_or(1, |(_, count)| count + 1);
+        let is_settled = pending.is_some_and(|(seen, _)| next.is_equivalent(&seen))
+            || check_count == CREDENTIAL_SETTLE_CHECK_COUNT_MAX;
         if !(is_requested || is_unchanged || is_settled) {
-            self.pending = Some(next);
+            self.pending = Some((next, check_count));
             return;
         }
 
@@ -90,8 +94,8 @@ impl TokenWatch {
         for fault in &self.in_force.faults {
             error!(
                 target: log_targets::CREDENTIAL_FILES,
-                "{fault}. What was read before stays in force, except for tokens that an edit has \
-                 removed"
+                "{fault}. What was read before stays in force, unless the file still revokes \
+                 it; `status` counts the tokens in use"
             );
         }
     }

@@ -181,6 +181,31 @@ fn an_invalid_edit_revokes_the_lines_that_it_has_removed() {
 }
 
 #[test]
+fn a_cut_off_file_or_a_replacement_that_cannot_take_effect_locks_nobody_out() {
+    let bank = "the-secret-of-the-bank";
+    let content = format!(
+        "application shop\n token-file shop\n prefix shop/\n\
+         application bank\n token {bank}\n prefix bank/\n"
+    );
+    let before = reload(content.as_bytes(), SHOP, &Roster::default());
+    let cuts = (0..content.len()).map(|size| format!("# a new version\n{}", &content[..size]));
+    let replacements = [
+        content.replace("token-file shop", "token-file \"shop\""),
+        content.replace("token-file shop", "token-file renamed") + "application new\nprefx a\n",
+        content.replace("token-file shop", "token-file renamed") + "a remark\n",
+        content.replace(&format!("token {bank}"), "tokenfile bank"),
+    ];
+
+    for edited in cuts.chain(replacements) {
+        let after = reload(edited.as_bytes(), SHOP, &before);
+        let admits_both = rights(&after, SHOP).is_some() && rights(&after, bank).is_some();
+        // A cut between two applications leaves a valid file.
+        let is_valid = after.faults.is_empty() && edited.contains("prefix s");
+        assert!(admits_both || is_valid, "{edited}");
+    }
+}
+
+#[test]
 fn a_token_file_gives_its_tokens_to_the_application() {
     let content = b"application shop\ntoken-file my secrets/shop # why\nprefix shop/\n";
     let read = |tokens: &str| reload(content, tokens, &Roster::default());

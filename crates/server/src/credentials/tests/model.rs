@@ -68,7 +68,14 @@ fn apply(
     let rest = before & &listed;
     let revokes =
         (file == RIGHTS || before.iter().any(contains)) && !(file == PEERS && rest.is_empty());
-    let rest = if revokes { rest } else { before.clone() };
+    let rest = match revokes {
+        // The rights file keeps a token that a new one was meant to replace.
+        true if file == RIGHTS && !listed.is_subset(before) => {
+            before.iter().filter(|it| listed.contains(it) || !contains(it)).copied().collect()
+        }
+        true => rest,
+        false => before.clone(),
+    };
     // An operator without a token is merely disabled.
     let is_fault = is_refused || file != CAROL || !rest.is_empty();
     (rest, is_fault)

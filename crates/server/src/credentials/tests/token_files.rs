@@ -1,6 +1,7 @@
 //! Bad token files, and tokens with two roles, on a node with every kind of file.
 
 use super::{Occasion, Rig};
+use crate::limits::CREDENTIAL_SETTLE_CHECK_COUNT_MAX;
 
 const OPEN: &str = "0.0.0.0:2";
 const LOOPBACK: &str = "127.0.0.1:2";
@@ -75,6 +76,8 @@ fn a_file_that_has_gone_wrong_locks_nobody_out_and_lets_nobody_in() {
         let mut contents = vec![
             "<html>\n<head><title>502 Bad Gateway</title></head>\n</html>\n".into(),
             page.into(),
+            "Internal Server Error\n".into(),
+            format!("{first}\n9f2c41d7"),
             format!("{NEW}\n{first}\n{cut}"),
             format!("{first}\n{}", &leaked[..5]),
             format!("{first}\n\0\0\0\0"),
@@ -143,6 +146,28 @@ fn a_routine_reload_waits_for_the_tokens_and_not_for_the_comments() {
             node.files.check(Occasion::Routine, 0);
             assert_eq!(admitted(&node, name), [true, !is_revoked], "{marker} in {name}");
         }
+    }
+}
+
+#[test]
+fn a_file_that_never_settles_only_delays_the_others() {
+    let mut node = start(OPEN, "", "").expect("valid");
+    node.write("shop", &tokens_of("shop")[0]);
+    for check in 1..=CREDENTIAL_SETTLE_CHECK_COUNT_MAX {
+        assert_eq!(admitted(&node, "shop"), [true; 2]);
+        node.write("clients", format!("{NEW}-{check}\n"));
+        node.files.check(Occasion::Routine, 0);
+    }
+    assert_eq!(admitted(&node, "shop"), [true, false]);
+}
+
+#[test]
+fn a_passphrase_can_be_added_beside_a_token_and_replaced_by_another() {
+    let (first, second) = ("correct horse battery staple", "seven tired otters knit");
+    let mut server = Rig::start(&[("clients", NEW)], &["--token-file", "clients"]).expect("valid");
+    for (content, token) in [(format!("{NEW}\n{first}"), first), (second.into(), second)] {
+        server.replace("clients", content);
+        assert_eq!((server.admits(token), &*server.faults()), (true, ""));
     }
 }
 

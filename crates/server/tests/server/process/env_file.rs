@@ -316,6 +316,7 @@ fn the_service_only_refuses_to_start_if_a_setting_is_lost() {
         ("overridden", Some("TICKETING_MAX_KEYS=5")),
         ("only-for-systemd", Some("TICKETING_MAX_KEYS='1'2")),
         ("prose", Some("nothing here yet")),
+        ("foreign", Some("ticketing_owner=a\nManaged by ticketing_server\n. /etc/ticketing_b.sh")),
         ("missing", None),
         ("same/unreadable", None),
     ] {
@@ -323,6 +324,17 @@ fn the_service_only_refuses_to_start_if_a_setting_is_lost() {
         file.inspect(|text| fs::write(&path, text).expect("written"));
         let path = path.to_str().expect("text");
         Server::start_with(&["--listen", "127.0.0.1:0", "--expect-env", path], &variables).stop();
+    }
+}
+
+#[test]
+fn the_units_own_state_directory_never_stands_in_for_that_of_the_file() {
+    let files: [&[u8]; 2] = ["\u{feff}TICKETING_STATE_DIR=/data".as_bytes(), b""];
+    for (unit, is_lost) in [("state", true), ("overridden", false)] {
+        let variables = [("TICKETING_STATE_DIR", "state"), ("STATE_DIRECTORY", unit)];
+        let line = "check --listen 127.0.0.1:0 --expect-env a.env";
+        let errors = run_with(files, line, &variables).errors;
+        assert_eq!(errors.contains("TICKETING_STATE_DIR is not being passed"), is_lost, "{errors}");
     }
 }
 
