@@ -8,7 +8,7 @@ import (
 )
 
 // hiddenPath is what an error shows instead of a secret that was given as a path.
-const hiddenPath = "(hidden: looks like PEM text or a token, but a path is expected)"
+const hiddenPath = "(hidden: looks like PEM text, but a path is expected)"
 
 // pemMark matches "-----BEGIN" in plain text, and in Base64 at each of the three byte alignments.
 var pemMark = regexp.MustCompile(`-----BEGIN|LS0tLS1CRUdJT|0tLS0tQkVHSU|tLS0tLUJFR0lO`)

@@ -48,5 +48,5 @@ static int has_pem(const char *text) {
 
 const char *shown_path(const char *path) {
     int is_hidden = has_pem(path) && access(path, F_OK) != 0;
-    return is_hidden ? "(hidden: looks like PEM text or a token, but a path is expected)" : path;
+    return is_hidden ? "(hidden: looks like PEM text, but a path is expected)" : path;
 }

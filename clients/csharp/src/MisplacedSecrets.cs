@@ -18,7 +18,7 @@ namespace Ticketing
             if (path != null && HasPem(path) && !File.Exists(path) && !Directory.Exists(path))
             {
                 throw new InvalidInputException(
-                    $"{setting} (hidden: looks like PEM text or a token, but a path is expected): it does not exist; "
+                    $"{setting} (hidden: looks like PEM text, but a path is expected): it does not exist; "
                     + "save the text in a file and pass that file's path");
             }
         }

@@ -51,7 +51,7 @@ def test_a_failed_constructor_shows_no_secret(
 
 @pytest.mark.parametrize("mistake", ["key as path", "key as path in a variable"])
 def test_the_error_explains_why_a_path_is_hidden(mistake: str) -> None:
-    with pytest.raises(InvalidInputError, match="hidden: looks like PEM text or a token"):
+    with pytest.raises(InvalidInputError, match="hidden: looks like PEM text"):
         MISTAKES[mistake]()
 
 

@@ -47,7 +47,7 @@ class InputsTest < Minitest::Test
   # Neither the error nor any of its causes may quote a line of the secret.
   def assert_hidden(secret, &opening)
     error = assert_raises(InvalidInputError, &opening)
-    assert_includes error.message, "(hidden: looks like PEM text or a token, but a path is expected)"
+    assert_includes error.message, "(hidden: looks like PEM text, but a path is expected)"
     secret.each_line(chomp: true) { |line| refute_includes error.full_message, line }
   end
 

@@ -109,6 +109,10 @@ async fn only_a_terminal_is_told_of_the_default_address() {
         let script =
             format!("unset TICKETING_ADDRESSES; TICKETING_TOKEN_FILE=/no/such \"$T\" {words}");
         let mut session = Session::script(([127, 0, 0, 1], 0).into(), &script);
-        assert_eq!(session.expect("/no/such").await.contains(notice), is_told, "{words}");
+        assert_eq!(
+            session.expect("the token file cannot be read").await.contains(notice),
+            is_told,
+            "{words}"
+        );
     }
 }

@@ -69,9 +69,14 @@ impl DirectoryLock {
 
     /// Whether `path`, or the place where it would be created, is on the locked directory's mount.
     pub(super) fn is_on_mount(&self, path: &Path) -> io::Result<bool> {
+        if leads_to(path, &self.directory).unwrap_or(false) {
+            return Ok(true);
+        }
+
         match open_place(path) {
             Err(error) if error.kind() == io::ErrorKind::NotFound && path.file_name().is_some() => {
-                let target = fs::read_link(path).unwrap_or_default();
+                // With a final slash, the path would name the link's target.
+                let target = fs::read_link(path.components().as_path()).unwrap_or_default();
                 self.is_on_mount(&parent(path).join(target))
             }
             found => is_same_mount(&found?, &self.directory),
@@ -90,5 +95,24 @@ pub(super) fn leads_to(path: &Path, open: &File) -> io::Result<bool> {
     match fs::metadata(path) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(false),
         found => Ok(is_same(&found?, &open.metadata()?)),
+    }
+}
+
+#[cfg(all(test, target_os = "linux"))]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_link_whose_target_was_removed_still_leads_to_that_mount() {
+        for name in ["link", "link/", "link/state"] {
+            let home = tempfile::tempdir().expect("a directory");
+            let disk = tempfile::tempdir_in("/dev/shm").expect("a directory");
+            std::os::unix::fs::symlink(&disk, home.path().join("link")).expect("ours");
+            let path = home.path().join(name);
+            let lock = DirectoryLock::take(&path).expect("unused");
+
+            drop(disk);
+            assert!(lock.is_on_mount(&path).expect("readable"), "{name}");
+        }
     }
 }

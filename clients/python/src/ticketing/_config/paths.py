@@ -20,6 +20,6 @@ def refuse_secret(name: str, path: str | os.PathLike[str]) -> None:
 
     if has_pem and not os.path.exists(path):
         raise InvalidInputError(
-            f"{name} (hidden: looks like PEM text or a token, but a path is expected): "
+            f"{name} (hidden: looks like PEM text, but a path is expected): "
             "no such file; save the value in a file, and pass that file's path"
         )

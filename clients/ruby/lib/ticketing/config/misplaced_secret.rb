@@ -7,7 +7,7 @@ module Ticketing
     # `-----BEGIN` in plain text, and in Base64 at each of the three possible byte alignments.
     PEM_MARKS = Regexp.union("-----BEGIN", "LS0tLS1CRUdJT", "0tLS0tQkVHSU", "tLS0tLUJFR0lO")
     # What an error message shows in place of a path that looks like a secret.
-    HIDDEN = "(hidden: looks like PEM text or a token, but a path is expected)"
+    HIDDEN = "(hidden: looks like PEM text, but a path is expected)"
 
     # Call this before opening the file, because the system's error message would reveal the path.
     # @return [Boolean] whether the path doesn't exist and looks like the content of a key file

@@ -23,7 +23,7 @@ final class MisplacedSecrets {
     static void refuse(String role, String path) {
         if (hasPem(path) && !new File(path).exists()) {
             throw new TicketingException.InvalidInput(role
-                    + " (hidden: looks like PEM text or a token, but a path is expected): "
+                    + " (hidden: looks like PEM text, but a path is expected): "
                     + "there is no such file; save the value in a file, and pass that file's path");
         }
     }

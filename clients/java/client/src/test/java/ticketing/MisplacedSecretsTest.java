@@ -14,7 +14,7 @@ import org.junit.jupiter.api.function.Executable;
 /** A secret that was given in place of a path appears neither in the error nor in its causes. */
 class MisplacedSecretsTest {
     private static final String SETTING = "token_file (TICKETING_TOKEN_FILE)";
-    private static final String HIDDEN = "(hidden: looks like PEM text or a token, but a path is expected)";
+    private static final String HIDDEN = "(hidden: looks like PEM text, but a path is expected)";
     private static final String TOKEN = "0123456789abcdef".repeat(4);
     private static final String KEY_LINE = "ThisLineStandsForTheBodyOfAPrivateKey";
     private static final String KEY = "-----BEGIN PRIVATE KEY-----\n" + KEY_LINE + "\n-----END PRIVATE KEY-----\n";
