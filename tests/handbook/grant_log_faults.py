@@ -33,6 +33,7 @@ KEYS = ("billing/close", "billing/close-2", "payroll/run")
 BUSY_KEY = "billing/busy"
 BUSY_WORK_SECONDS = 0.003
 APPLICATION = "accounts"
+APPLICATION_TOKEN = "the-token-of-the-application"
 WORKER_COUNT = 4
 WAIT_SECONDS = 5
 LEASE_SECONDS = 2
@@ -73,11 +74,14 @@ class LoggedCluster(Cluster):
 
         rights = self.processes.directory / f"node-{slot}.rights"
         rights.touch(mode=0o600)
-        token = self.settings["TICKETING_TOKEN"]
-        rights.write_text(f"application {APPLICATION}\ntoken {token}\nall-keys\n")
+        rights.write_text(f"application {APPLICATION}\ntoken {APPLICATION_TOKEN}\nall-keys\n")
         self.settings["TICKETING_RIGHTS_FILE"] = str(rights)
         self.settings["TICKETING_LOG_FORMAT"] = "json" if slot % 2 else "text"
         super().start(slot)
+
+    def broker(self, **options):
+        """Return a new client that has the application's token."""
+        return super().broker(token=APPLICATION_TOKEN, **options)
 
     def stop(self, slot):
         """Stop the process of a slot gracefully."""

@@ -110,5 +110,5 @@ class Cluster:
 
     def broker(self, **options):
         """Return a new client of this cluster."""
-        token = self.settings["TICKETING_TOKEN"]
-        return Broker(self.addresses, fingerprint=self.fingerprint, token=token, **options)
+        options.setdefault("token", self.settings["TICKETING_TOKEN"])
+        return Broker(self.addresses, fingerprint=self.fingerprint, **options)

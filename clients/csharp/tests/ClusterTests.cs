@@ -51,8 +51,9 @@ namespace Ticketing.Tests
             var log = new Log();
             ScriptedServer[] nodes = Start(0, 1, 2);
             nodes[2].Script(request => { });
-            // A busy client could read that answer after the announcement, and would take it for a sign of life.
+            // A busy client could read these answers after the announcement, and would take them for a sign of life.
             nodes[2].AnswersNames = false;
+            nodes[2].AnswersNotes = false;
             Broker broker = Connect(nodes, log);
             await ScriptedServer.Until(() => log.Addresses.Count == 3, "all connections");
             Task<Ticket> call = broker.AcquireAsync("k", Times);

@@ -130,6 +130,8 @@ namespace Ticketing.Tests
 
         internal bool AnswersNames { get; set; } = true;
 
+        internal bool AnswersNotes { get; set; } = true;
+
         internal ConcurrentQueue<Peer> Peers { get; } = new ConcurrentQueue<Peer>();
 
         internal int Port => ((IPEndPoint)listener.LocalEndpoint).Port;
@@ -264,7 +266,11 @@ namespace Ticketing.Tests
                     if (request.IsNote)
                     {
                         Notes.Enqueue(request);
-                        peer.Reply('E', request.RequestId, 1);
+                        if (AnswersNotes)
+                        {
+                            peer.Reply('E', request.RequestId, 1);
+                        }
+
                         continue;
                     }
 

@@ -100,8 +100,9 @@ class ClusterTest {
     void aNewLeaderTakesOverTheCallsOfAFrozenOne() throws Exception {
         start(0, 1, 2);
         nodes.get(2).script(r -> {});
-        // A busy client could read that answer after the announcement, and would take it for a sign of life.
+        // A busy client could read these answers after the announcement, and would take them for a sign of life.
         nodes.get(2).answersNames = false;
+        nodes.get(2).answersNotes = false;
         try (Broker broker = connect()) {
             until(() -> connected.size() == 3, "all connections");
             CompletableFuture<Ticket> call = broker.acquireAsync("k", TIMES);

@@ -35,6 +35,7 @@ final class ScriptedServer implements AutoCloseable {
     final List<Received> names = new CopyOnWriteArrayList<>();
 
     volatile boolean answersNames = true;
+    volatile boolean answersNotes = true;
 
     private final ServerSocket listener;
     private final int slot;
@@ -205,7 +206,9 @@ final class ScriptedServer implements AutoCloseable {
                 }
                 if (op == 'R' && body[16] == ' ') {
                     notes.add(request);
-                    peer.reply(noteAnswer, requestId, noteAnswer == 'E' ? new byte[] {1} : new byte[0]);
+                    if (answersNotes) {
+                        peer.reply(noteAnswer, requestId, noteAnswer == 'E' ? new byte[] {1} : new byte[0]);
+                    }
                     continue;
                 }
                 // A test that has seen the request may set another script, which is for later ones.
