@@ -92,7 +92,7 @@ static void a_token_file_of_a_url_is_read_for_each_broker(void **state) {
     assert_int_equal(ticketing_broker_wait_ready(broker, 30000), TICKETING_OK);
     ticketing_broker_free(broker);
     assert_int_equal(ticketing_broker_new_polled(options, &broker), TICKETING_ERROR_INVALID_INPUT);
-    assert_non_null(strstr(ticketing_options_error(options), path));
+    assert_non_null(strstr(ticketing_options_error(options), "token_file (TICKETING_TOKEN_FILE)"));
     ticketing_options_free(options);
     ticketing_test_server_stop(server);
 }
