@@ -72,19 +72,13 @@ fn find_setting(text: &str, counts: impl Fn(&str) -> bool) -> Option<String> {
     })
 }
 
-pub(super) fn is_setting(name: &str) -> bool {
-    name.starts_with(PREFIX)
-        && Settings::command().get_arguments().any(|arg| arg.get_env() == Some(name.as_ref()))
+fn is_setting(name: &str) -> bool {
+    Settings::command().get_arguments().any(|arg| arg.get_env() == Some(name.as_ref()))
 }
 
-/// Spells `text` as the names of variables are spelled.
-pub(super) fn as_variable(text: &str) -> String {
-    text.to_ascii_uppercase().replace(['-', '.'], "_")
-}
-
-/// Whether `text` has the name of a setting in upper or lower case.
+/// Whether `text` has the name of a setting in any spelling, such as `ticketing.token`.
 pub(super) fn mentions_setting(text: &str) -> bool {
-    let text = text.to_ascii_uppercase();
+    let text = text.to_ascii_uppercase().replace(['-', '.'], "_");
     let is_in_name = |each: char| each.is_ascii_alphanumeric() || each == '_';
     let mut names = text.match_indices(PREFIX).map(|(at, _)| &text[at..]);
     names.any(|rest| rest.split(|each| !is_in_name(each)).next().is_some_and(is_setting))

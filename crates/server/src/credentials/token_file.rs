@@ -81,14 +81,18 @@ impl Source {
         let text = ticketing_auth::decode(bytes).unwrap_or_default();
         let is_cut_off = self.is_cut_off_in(&text);
         let is_replaced = !self.tokens.iter().any(|token| token.occurs_in(&text));
-        let is_edited = !(is_replaced || is_cut_off || ends_in_short_word(&text));
+        let is_struck_out = |it: &TokenForms| it.occurs_in(&text) && it.listed_in(&text).is_none();
+        let is_edited = !(is_replaced || is_cut_off)
+            && (!ends_in_short_word(&text) || self.tokens.iter().any(is_struck_out));
         // Even on loopback, an error page must not take the place of the tokens.
         let is_strict = context.is_reachable || !self.tokens.is_empty() && is_replaced;
 
         let place = |text: &str| format!("{}{text}", self.heading);
         let parsed = match self.parse(path, content, is_strict) {
             _ if is_cut_off => {
-                Err(Unusable::Bad(self.describe("ends in the middle of a token; write it again")))
+                Err(Unusable::Bad(self.describe(
+                    "ends in the middle of a token; write it again, with a final newline",
+                )))
             }
             Ok(list) if is_replaced && self.would_turn_into_text(&list) => {
                 Err(Unusable::Bad(self.describe(
@@ -166,8 +170,8 @@ impl Source {
                     "its permissions and its path, which is relative to the rights file's directory"
                 }
                 false => {
-                    "that the setting is a path and not the token itself, and the file's \
-                     permissions (a relative path starts from the working directory)"
+                    "the path and its permissions, and that it isn't the token itself (a relative \
+                     path starts from the working directory)"
                 }
             };
             Unusable::Absent(self.describe(&format!("cannot be read: {reason}; check {remedy}")))

@@ -3,7 +3,7 @@
 
 use super::{RightsFile, TokenLine, words};
 use std::collections::BTreeSet;
-use ticketing_auth::{decode, trimmed_lines};
+use ticketing_auth::{TOKEN_SIZE_BYTES_MIN, decode, trimmed_lines};
 
 impl RightsFile {
     /// Returns what stays in force if this file is replaced with the invalid `content`.
@@ -46,11 +46,12 @@ impl RightsFile {
     /// Whether `text` ends before its last application's keys, or in the middle of a line.
     fn is_cut_off_in(&self, text: &str) -> bool {
         let keywords = trimmed_lines(text).filter_map(|line| line.split_whitespace().next());
-        let last = keywords.filter(|it| ["application", "prefix", "all-keys"].contains(it)).last();
+        let is_within = |word: &&str| word.starts_with("token") || *word == "connections";
+        let last = keywords.filter(|word| !is_within(word) && !word.starts_with('#')).last();
 
         let end = text.rsplit(['\n', '\r']).next().unwrap_or_default().trim();
         let known = self.granting_lines.values().map(String::as_str);
-        let mut known = known.chain(["application ", "connections ", "prefix "]);
+        let mut known = known.chain(["all-keys", "application ", "connections ", "prefix "]);
         last == Some("application")
             || !end.is_empty() && known.any(|line| line != end && line.starts_with(end))
     }
@@ -62,7 +63,8 @@ impl RightsFile {
         for words in trimmed_lines(text).map(words) {
             match words[..] {
                 ["application", name, ..] => application = name,
-                [first, ..] if first.starts_with("token") && !known.contains(&words.join(" ")) => {
+                ["token", value] if value.len() < TOKEN_SIZE_BYTES_MIN => {}
+                [first, _] if first.starts_with("token") && !known.contains(&words.join(" ")) => {
                     names.insert(application);
                 }
                 _ => {}

@@ -169,6 +169,9 @@ fn an_invalid_edit_revokes_the_lines_that_it_has_removed() {
         for (edited, is_revoked) in [
             (content.replace(&line, &format!("// {line}")), true),
             (content.replace(&line, "") + "a remark", true),
+            (content.replace(&line, &line.replace(' ', " # ")), true),
+            (content.replace(&line, "token REVOKED"), true),
+            (content.replace(&line, "") + "\napplication new\nprefx new/\n", true),
             (content.replace(&line, &format!("  {line} # why")) + "a remark", false),
             ("<html>".into(), false),
             (String::new(), false),

@@ -41,6 +41,7 @@ fn a_bad_file_that_was_edited_revokes_and_adds_nothing() {
         for content in [
             format!("{first}\n// {leaked}\n{NEW}\n"),
             format!("{NEW}\n// rotated today\n{first}"),
+            format!("{first}\n// {leaked}\n2027-01-08"),
             format!("short\r\n'{first}'\r\n"),
         ] {
             let mut node = start(OPEN, name, "").expect("valid");
