@@ -222,7 +222,7 @@ proptest! {
 
 #[tokio::test]
 async fn a_missing_token_file_is_named_by_its_setting() {
-    let builder = crate::Broker::builder().addresses(["127.0.0.1:1"]).token_file("k8Qz/s3cr3t");
+    let builder = Broker::builder().addresses(["127.0.0.1:1"]).token_file("k8Qz/s3cr3t");
     let debug = format!("{builder:?}");
     let error = builder.build().expect_err("no file").to_string();
     assert!(error.contains("token_file (TICKETING_TOKEN_FILE)"), "{error}");

@@ -122,7 +122,7 @@ fn a_further_word_or_an_empty_prefix_leaves_only_that_operator_without_keys() {
         let mut rig = start(&[OF_CAROL, OF_ERIN].concat(), &[]).expect("valid");
         rig.replace(
             "rights",
-            &format!("{OF_SHOP}{OF_CAROL}operator erin release erin.token {keys}"),
+            format!("{OF_SHOP}{OF_CAROL}operator erin release erin.token {keys}"),
         );
 
         assert_eq!([CAROL, ERIN].map(|it| rig.operator(it)), [carol(), named("erin", true, &[])]);
@@ -167,7 +167,7 @@ fn no_warning_or_fault_shows_a_prefix() {
 
     for line in lines.chain(words.map(|it| format!("operator erin read erin.token {it},a"))) {
         let mut rig = start("", &[]).expect("valid");
-        rig.replace("rights", &format!("{OF_SHOP}{line}"));
+        rig.replace("rights", format!("{OF_SHOP}{line}"));
         let said = rig.faults() + &rig.files.warnings().concat();
         assert!(said.contains("line 4: ") && !said.contains("hidden"), "{said}");
     }
@@ -219,7 +219,7 @@ fn a_token_file_without_a_token_disables_only_its_operator() {
         let warnings = rig.files.warnings().concat();
         assert!(warnings.contains("line 4: operator carol is disabled: "), "{warnings}");
 
-        rig.replace("carol.token", &format!("{OTHER}\n{CAROL}\n"));
+        rig.replace("carol.token", format!("{OTHER}\n{CAROL}\n"));
         assert_eq!([CAROL, OTHER].map(|token| rig.operator(token)), [carol(), carol()]);
     }
 }
@@ -230,7 +230,7 @@ fn a_refused_edit_keeps_no_deleted_or_narrowed_right() {
     let mut rig =
         start(&format!("application bank\n{of_bank}{OF_CAROL}{OF_ERIN}"), &[]).expect("valid");
 
-    rig.replace("rights", &format!("{OF_SHOP}{of_bank}operator erin read erin.token shop/"));
+    rig.replace("rights", format!("{OF_SHOP}{of_bank}operator erin read erin.token shop/"));
     assert!(rig.faults().contains("second group"));
     assert_eq!([CAROL, ERIN].map(|it| rig.operator(it)), [None, None]);
 }
@@ -238,7 +238,7 @@ fn a_refused_edit_keeps_no_deleted_or_narrowed_right() {
 #[test]
 fn no_reload_adds_an_operator_beyond_loopback_without_tls() {
     let mut rig = start("", &["--listen", "127.0.0.1:1,192.0.2.1:1"]).expect("valid");
-    rig.replace("rights", &[OF_SHOP, OF_CAROL].concat());
+    rig.replace("rights", [OF_SHOP, OF_CAROL].concat());
     assert!(rig.faults().contains("line 4: 192.0.2.1:1 is not a loopback address"));
     assert!(rig.operator(CAROL).is_none() && !rig.tokens().has_operator());
 }
@@ -246,7 +246,7 @@ fn no_reload_adds_an_operator_beyond_loopback_without_tls() {
 #[test]
 fn a_rights_file_that_is_no_longer_text_leaves_the_rights_as_they_were() {
     let mut rig = start(OF_CAROL, UNLIMITED).expect("valid");
-    rig.replace("rights", &format!("{OF_SHOP}# why\0{OF_CAROL}"));
+    rig.replace("rights", format!("{OF_SHOP}# why\0{OF_CAROL}"));
     assert_eq!(rig.operator(CAROL), carol());
     assert!(rig.faults().contains("line 4: found a NUL byte"));
 }
