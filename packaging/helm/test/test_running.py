@@ -225,7 +225,7 @@ def test_a_rotation_needs_no_restart_and_admits_clients_that_are_ahead_of_the_se
     is_added, is_moved, is_unused = handbook.ROTATION_SIGNS
     start_client_with(old, new)
     wait_for_server(is_added)
-    start_client_with(new, "# old", old)
+    start_client_with(new, "", "# old", old)
     wait_for_server(is_moved)
     eventually(lambda: is_unused in status())
     start_client_with(new, "# old")
