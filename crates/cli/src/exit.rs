@@ -63,7 +63,7 @@ Exit codes:
          lock: the server does not allow long holds, which --hold-max needs
   124    the command exited with 0, but it was stopped because the lease was
          expiring, or it left processes behind that had to be stopped, or the
-         lock turned out to be lost
+         lock turned out to be lost; see --stop-leftovers
   126    the command could not be started
   127    the command was not found
 Messages from ticketing itself go to standard error and begin with \"ticketing:\".";

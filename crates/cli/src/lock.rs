@@ -235,12 +235,15 @@ async fn release(ticket: &TicketSet, messages: &Messages) -> bool {
     let began_in_time = !ticket.remaining().is_zero();
     let outcome = ticket.release().await;
 
-    // The release's own first attempt may have freed the key. And a lease that only ran out while
-    // the release was waiting for a server has still covered the work.
-    let is_inconclusive =
-        ticket.was_release_repeated() || began_in_time && ticket.remaining().is_zero();
+    // A lease that only ran out while the release was waiting for a server has covered the work.
+    let has_expired_since = began_in_time && ticket.remaining().is_zero();
     match outcome {
-        Ok(ReleaseOutcome::NotHeld) if !is_inconclusive => {
+        Ok(ReleaseOutcome::NotHeld) if ticket.was_release_repeated() => messages.say(
+            "the lock may have been lost: the release had to be sent again and found no lock, \
+             most likely because its first attempt had freed the key; check the fencing token in \
+             your database to see whether another client wrote while the command was running",
+        ),
+        Ok(ReleaseOutcome::NotHeld) if !has_expired_since => {
             messages.say(
                 "the lock was no longer held when the command ended: its lease had expired, an \
                  operator had released it, or the server had restarted; check the fencing token in \

@@ -20,6 +20,8 @@ const DAEMON_ADVICE: &str = if cfg!(target_os = "linux") {
 } else {
     ""
 };
+/// How many programs a message about processes that were left behind names.
+const NAMED_PROGRAM_COUNT_MAX: usize = 3;
 /// How long to wait for processes to disappear after SIGKILL.
 const KILLED_WINDOW: Duration = Duration::from_secs(1);
 /// How often to poll for the exit of processes that aren't our children, and so raise no SIGCHLD.
@@ -147,27 +149,43 @@ impl<'a> Supervisor<'a> {
         let begin = Instant::now();
         while !self.processes.have_ended(self.reach) {
             let is_due = !self.terms.waits_for_all && begin.elapsed() >= self.terms.grace;
+            let is_lease_ending = self.terms.until_term(self.ticket).is_zero();
+            let stops_helpers = self.terms.stops_leftovers && (is_due || is_lease_ending);
             let code = self.interruption.map(exit::of_signal);
-            if !may_finish || code.is_some() && recipients != Recipients::None {
+            if !may_finish || stops_helpers || code.is_some() && recipients != Recipients::None {
                 self.terminate(Termination::Stop).await;
                 return code;
             } else if is_due {
                 self.messages.say(format_args!(
-                    "the command left processes behind: terminating them; make the command wait \
-                     for them, or add --wait-all{DAEMON_ADVICE}"
+                    "{}; if they are only idle helpers, add --stop-leftovers, and otherwise make \
+                     the command wait for them, or add --wait-all{DAEMON_ADVICE}",
+                    self.terminating_leftovers()
                 ));
                 // After a signal, daemons are ended too, but they aren't unfinished work.
                 let is_unfinished =
                     self.reach == Reach::Session || !self.processes.have_ended(Reach::Session);
                 self.terminate(Termination::Stop).await;
                 return code.or(is_unfinished.then_some(CUT_OFF));
-            } else if self.terms.until_term(self.ticket).is_zero() {
-                self.cut_off("the command left processes behind: terminating them").await;
+            } else if is_lease_ending {
+                self.cut_off(&self.terminating_leftovers()).await;
                 return Some(CUT_OFF);
             }
             self.pause(POLL_PERIOD).await;
         }
         self.interruption.map(exit::of_signal)
+    }
+
+    /// Says that processes left behind are being terminated, and names their programs.
+    fn terminating_leftovers(&self) -> String {
+        let mut named = Vec::from_iter(self.processes.programs(self.reach));
+        if named.len() > NAMED_PROGRAM_COUNT_MAX {
+            named.truncate(NAMED_PROGRAM_COUNT_MAX);
+            named.push("and others".to_owned());
+        }
+
+        let list =
+            if named.is_empty() { String::new() } else { format!(" ({})", named.join(", ")) };
+        format!("the command left processes behind{list}: terminating them")
     }
 
     /// Asks all processes to exit because the lease is ending, if there is still time. The caller

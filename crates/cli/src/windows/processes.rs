@@ -3,6 +3,7 @@
 use super::job::Job;
 use super::signals::{Received, SIGCONT, SIGKILL, SIGTERM};
 use crate::exit::{Failure, INTERNAL};
+use std::collections::BTreeSet;
 use std::convert::Infallible;
 use std::ffi::OsString;
 use std::os::windows::process::CommandExt;
@@ -70,6 +71,11 @@ impl Processes {
     pub(crate) fn have_ended(&mut self, _: Reach) -> bool {
         self.reap();
         self.status.is_some() && self.job.is_empty()
+    }
+
+    /// Returns nothing, because the processes of a job object are only counted, not listed.
+    pub(crate) const fn programs(&self, _: Reach) -> BTreeSet<String> {
+        BTreeSet::new()
     }
 
     /// Kills the job object for SIGKILL. For any other termination signal, sends Ctrl-Break if the

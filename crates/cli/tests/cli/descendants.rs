@@ -145,6 +145,41 @@ async fn a_process_left_behind_in_another_group_is_ended_after_the_grace_time() 
 }
 
 #[tokio::test]
+async fn up_to_three_programs_that_were_left_behind_are_named() {
+    for (names, list) in
+        [("a b a c", "(a, b, c)"), ("a a a a", "(a)"), ("a b c d", "(a, b, c, and others)")]
+    {
+        let script = format!(
+            "for name in {names}; do ln -sf /bin/sleep $name; ./$name 90 & \
+             until grep -qx $name /proc/$!/comm; do :; done; done"
+        );
+        let output = output(Job::new().await.command(&["--grace", "0s"], &script)).await;
+        let said = stderr(&output);
+        assert!(said.contains(list) && said.contains("add --stop-leftovers"), "{output:?}");
+        assert_eq!(code(&output), 124);
+    }
+}
+
+#[tokio::test]
+async fn idle_helpers_are_stopped_without_changing_the_exit_code() {
+    // In the last case, the lease ends before the helper's grace does.
+    for (flags, exit_code) in
+        [("--grace 100ms", 0), ("--grace 100ms", 3), ("--lease 60s --grace 55s", 0)]
+    {
+        let job = Job::new().await;
+        let flags = Vec::from_iter(flags.split(' ').chain(["--stop-leftovers"]));
+        let script = format!("{STEP} & until [ -s step ]; do sleep 0.02; done; exit {exit_code}");
+        let output = output(job.command(&flags, &script)).await;
+        assert_eq!((code(&output), stderr(&output)), (exit_code, ""));
+        job.assert_step_ended_before_the_release(&output);
+    }
+
+    let job = Job::new().await;
+    let both = job.command(&["--stop-leftovers", "--wait-all"], "true");
+    assert_eq!(code(&output(both).await), 64);
+}
+
+#[tokio::test]
 async fn a_daemon_is_left_alone_unless_all_are_waited_for() {
     let script = "setsid sh -c 'for i in $(seq 1200); do [ -e go ] && break; sleep 0.05; done; \
                   echo done >daemon' >/dev/null 2>&1 &";
@@ -177,6 +212,7 @@ async fn work_that_the_lease_cuts_off_is_no_success() {
     };
     tokio::join!(
         run(&["--lease", "3s", "--grace", "1s"], &trapping),
+        run(&["--lease", "3s", "--grace", "1s", "--stop-leftovers"], &trapping),
         run(&["--lease", "3s", "--wait-all"], &detaching)
     );
 }

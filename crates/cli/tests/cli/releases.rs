@@ -28,28 +28,34 @@ macro_rules! after_first_release {
     };
 }
 
-/// Returns the exit code, and whether a lost lock was reported.
-async fn run(script: fn(&Request) -> Act, lease: &str, job: &str) -> (i32, bool) {
+const LOST: Option<&str> = Some("no longer held");
+const MAYBE_LOST: Option<&str> = Some("may have been lost");
+
+/// Returns the exit code, and what was said about the lock.
+async fn run(script: fn(&Request) -> Act, lease: &str, job: &str) -> (i32, Option<&'static str>) {
     let server = Server::start(script).await;
     let arguments = ["lock", "k", "--lease", lease, "--", "sh", "-c", job];
     let output = output(ticketing(server.address, &arguments)).await;
-    (code(&output), stderr(&output).contains("no longer held"))
+    (
+        code(&output),
+        [LOST, MAYBE_LOST].into_iter().flatten().find(|it| stderr(&output).contains(it)),
+    )
 }
 
 #[tokio::test]
 async fn a_lost_lock_is_no_success() {
-    assert_eq!(run(forget_the_lock, "250s", "true").await, (124, true));
-    assert_eq!(run(forget_the_lock, "250s", "exit 3").await, (3, true));
+    assert_eq!(run(forget_the_lock, "250s", "true").await, (124, LOST));
+    assert_eq!(run(forget_the_lock, "250s", "exit 3").await, (3, LOST));
 
     // A server that refuses a release hasn't executed it.
     let refusing = after_first_release!(request => {
         Act::Reply(Reply::Refused { request_id: request.id, code: ErrorCode::NoLeader })
     });
-    assert_eq!(run(refusing, "250s", "true").await, (124, true));
+    assert_eq!(run(refusing, "250s", "true").await, (124, LOST));
 }
 
 #[tokio::test]
-async fn a_release_that_was_sent_twice_proves_nothing() {
+async fn a_release_that_was_sent_twice_only_warns() {
     let scripts: [fn(&Request) -> Act; 3] = [
         after_first_release!(_ => Act::Cut),
         after_first_release!(_ => Act::Nothing),
@@ -58,7 +64,7 @@ async fn a_release_that_was_sent_twice_proves_nothing() {
         }),
     ];
     for script in scripts {
-        assert_eq!(run(script, "250s", "true").await, (0, false));
+        assert_eq!(run(script, "250s", "true").await, (0, MAYBE_LOST));
     }
 }
 
@@ -73,5 +79,5 @@ async fn a_lease_that_runs_out_during_the_release_has_covered_the_work() {
         }
         Act::Reply(Reply::Refused { request_id: request.id, code: ErrorCode::NoLeader })
     };
-    assert_eq!(run(leaderless, "3s", "true").await, (0, false));
+    assert_eq!(run(leaderless, "3s", "true").await, (0, None));
 }
