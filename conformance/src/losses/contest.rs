@@ -5,10 +5,11 @@ use super::key::{Grant, Key};
 use crate::delay;
 use crate::driver::registry::Language;
 use crate::driver::{Outcome, Pending};
-use crate::failure::{Check, fail};
+use crate::failure::{Check, fail, hex};
 use crate::limits::DELAY_COUNT_MAX;
 use crate::suite::scenario::{Broker, one_of};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 use tokio::task::JoinSet;
 
@@ -21,6 +22,12 @@ const WAIT: Duration = Duration::from_secs(60);
 /// Longer than the whole test, so that a lock that is left to its lease is noticed.
 const LEASE_SECONDS: u32 = 250;
 
+/// The clients whose blocks fail if their release shows that the lock was lost.
+const LANGUAGES_WITH_BLOCKS: [&str; 6] =
+    ["csharp", "java", "javascript", "python", "python-blocking", "ruby"];
+/// The work of a block is short, so that faults often hit its release.
+const BLOCK_WORK_MILLISECONDS: u64 = 2;
+
 const SHORTEST_LEASE: Duration = Duration::from_secs(1);
 
 /// Running clients.
@@ -28,6 +35,7 @@ const SHORTEST_LEASE: Duration = Duration::from_secs(1);
 pub(super) struct Contest {
     keys: Vec<Arc<Key>>,
     callers: JoinSet<Check>,
+    block_count: Arc<AtomicUsize>,
 }
 
 impl Contest {
@@ -48,7 +56,19 @@ impl Contest {
     /// Lets these clients compete for another key.
     pub(super) fn add(&mut self, key: Key, clients: impl Iterator<Item = (String, Broker)>) {
         let key = Arc::new(key);
+        let mut with_blocks = Vec::from(LANGUAGES_WITH_BLOCKS);
         for (client, broker) in clients {
+            // A short lease may end during an outage, which rightly fails a block.
+            if key.lease_seconds == LEASE_SECONDS && with_blocks.contains(&&*client) {
+                with_blocks.retain(|language| *language != client);
+                let count = Arc::clone(&self.block_count);
+                self.callers.spawn(run_blocks(
+                    client.clone(),
+                    broker.clone(),
+                    Arc::clone(&key),
+                    count,
+                ));
+            }
             self.callers.spawn(compete(client, broker, Arc::clone(&key)));
         }
         self.keys.push(key);
@@ -73,7 +93,7 @@ impl Contest {
             ended.unwrap_or_else(|error| fail("a caller that finishes", error.to_string()))?;
         }
         let figures: Check<Vec<_>> = self.keys.iter().map(|key| key.figures(free_max)).collect();
-        Ok(figures?.join("; "))
+        Ok(format!("{}; {} blocks", figures?.join("; "), self.block_count.load(Ordering::Relaxed)))
     }
 }
 
@@ -86,6 +106,26 @@ async fn compete(client: String, broker: Broker, key: Arc<Key>) -> Check {
         tokio::time::sleep(key.hold).await;
         key.leave(grant);
         release(&client, &broker, &call).await?;
+    }
+    Ok(())
+}
+
+/// Runs one block after another, for as long as others compete for `beside`. No block may fail.
+async fn run_blocks(
+    client: String,
+    broker: Broker,
+    beside: Arc<Key>,
+    count: Arc<AtomicUsize>,
+) -> Check {
+    let key = format!("{}{}", beside.name, hex(format!("/block/{client}").as_bytes()));
+    let wait = WAIT.as_millis();
+    let options =
+        format!("key={key} wait_ms={wait} lease={LEASE_SECONDS} work_ms={BLOCK_WORK_MILLISECONDS}");
+
+    while !beside.is_over() {
+        let outcome = broker.send("block", &options).outcome_within(WAIT * 2).await?;
+        one_of(&client, &["ok"], &outcome.text)?;
+        count.fetch_add(1, Ordering::Relaxed);
     }
     Ok(())
 }
