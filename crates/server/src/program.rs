@@ -5,6 +5,7 @@ use crate::commands::{
     certificates, check, cluster, dev, drain, history, init, locks, release, status, step_down,
 };
 use crate::config::{self, ConfigError, EnvFiles, LogFormat, Reading, Settings};
+use crate::credentials::CredentialError;
 use crate::lifecycle::role::End;
 use crate::lifecycle::server::Server;
 use crate::lifecycle::start_error::StartError;
@@ -215,9 +216,11 @@ fn run(
     let code = start(settings, servers).unwrap_or_else(|error| {
         log.fatal(&error.to_string());
         match error.downcast_ref() {
-            Some(StartError::Config(_) | StartError::State(StateError::SlotCount { .. })) => {
-                ExitCode::from(EXIT_SETTINGS)
-            }
+            Some(
+                StartError::Config(_)
+                | StartError::Credentials(CredentialError::TokensRefused(_))
+                | StartError::State(StateError::SlotCount { .. }),
+            ) => ExitCode::from(EXIT_SETTINGS),
             _ => ExitCode::FAILURE,
         }
     });

@@ -11,9 +11,13 @@ pub enum CredentialError {
     /// A certificate or its key can't be used.
     #[error(transparent)]
     Tls(#[from] TlsError),
-    /// A token, its file or the rights file can't be used.
+    /// The tokens can't be used while one of their files is missing, unreadable or empty. That may
+    /// only last until a disk is mounted or a secret is delivered.
     #[error("{0}")]
-    Tokens(String),
+    TokensIncomplete(String),
+    /// A token, or the content of a token file or the rights file, is refused.
+    #[error("{0}")]
+    TokensRefused(String),
 }
 
 /// The TLS files cannot be used.

@@ -67,6 +67,11 @@ impl Files {
         &self.tokens.in_force.faults
     }
 
+    /// Whether a token file or the rights file was missing, unreadable or empty at the start.
+    pub(super) const fn lacked_a_token_file(&self) -> bool {
+        self.tokens.lacked_a_file
+    }
+
     pub(crate) fn is_empty(&self) -> bool {
         self.watched.is_empty() && !self.tokens.has_files()
     }

@@ -98,9 +98,7 @@ impl ForeignLocks {
         (!self.time_left.is_zero()).then(|| {
             format!(
                 "TICKETING_STATE_DIR: {} was left by another server or cluster, whose clients may \
-                 still hold locks, so no locks will be granted for {:.0} s after startup. If that \
-                 server or cluster stopped at least that long ago, you can empty the directory \
-                 before starting to skip the wait",
+                 still hold locks, so no locks will be granted for {:.0} s after startup",
                 self.file.display(),
                 self.time_left.as_secs_f64().ceil()
             )

@@ -66,8 +66,7 @@ impl fmt::Display for Refusal {
             Self::Outdated(Version(version)) => write!(
                 f,
                 "the peer is too old for this release: it has version {version} of the cluster \
-                 protocol (upgrade all nodes to 0.1.13 first, or stop them all and start this \
-                 release on each)"
+                 protocol (follow \"From an older release\" on the handbook's Upgrading page)"
             ),
             Self::Proof => f.write_str(
                 "the peer failed to authenticate (compare TICKETING_PEER_TOKEN on both nodes)",

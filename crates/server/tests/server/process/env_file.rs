@@ -180,6 +180,24 @@ fn beyond_loopback_a_guessable_token_stops_the_start_and_the_check() {
 }
 
 #[test]
+fn a_refused_token_exits_with_78_and_a_file_that_may_still_come_with_1() {
+    for (setting, content, code) in [
+        ("TICKETING_TOKEN=change-me-before-launch", "", 78),
+        ("TICKETING_TOKEN_FILE=b.env", "${SECRET_OF_THE_SHOP}\n", 78),
+        ("TICKETING_RIGHTS_FILE=b.env", "application a\ntoken ${SECRET_OF_A_SHOP}\nall-keys\n", 78),
+        ("TICKETING_TOKEN_FILE=b.env", "\n", 1),
+        ("TICKETING_TOKEN_FILE=missing", "", 1),
+        ("TICKETING_TOKEN_FILE=.", "", 1),
+        ("TICKETING_RIGHTS_FILE=missing", "", 1),
+    ] {
+        let files = [setting.as_bytes(), content.as_bytes()];
+        let ended = run_with(files, "--env-file a.env --listen 192.0.2.1:1", &[]);
+        assert_eq!(ended.status.code(), Some(code), "{setting}: {}", ended.errors);
+        assert!(ended.errors.contains("token") || ended.errors.contains("RIGHTS_FILE"));
+    }
+}
+
+#[test]
 fn a_node_that_peers_can_reach_refuses_a_guessable_peer_token() {
     let node = run(&["cluster", "new", "--slots", "a,b,c"], &[]).output
         + "TICKETING_SLOT=0\nTICKETING_PEER_TOKEN=$(openssl rand -hex 32)";

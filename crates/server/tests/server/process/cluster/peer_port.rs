@@ -46,7 +46,7 @@ fn a_peer_with_an_old_cluster_protocol_is_refused_with_the_remedy() {
     link.write_all(&answer).expect("the node reads");
 
     assert_eq!(link.read(&mut [0]).expect("the link is closed"), 0, "the node sent its proof");
-    cluster.wait_for_log(0, &["version 4 of the cluster protocol", "upgrade all nodes to 0.1.13"]);
+    cluster.wait_for_log(0, &["version 4 of the cluster protocol", "From an older release"]);
 }
 
 #[test]
