@@ -67,17 +67,15 @@ export class ReturnedWork {
       });
     }
 
-    // A program's tests may stub `acquire` with a fake ticket, which lacks these members.
-    const maybeFake: Partial<Ticket> = ticket;
-    const { signal } = maybeFake;
-    if (signal?.aborted === true) return;
+    const { signal } = ticket;
+    if (signal.aborted) return;
 
-    signal?.addEventListener("abort", stop);
+    signal.addEventListener("abort", stop);
     await pause(leaseSeconds * 1000, over);
-    signal?.removeEventListener("abort", stop);
+    signal.removeEventListener("abort", stop);
 
     if (runningCount === 0) return;
-    maybeFake.cutShort?.({
+    ticket.cutShort({
       subject: `the wait of ${leaseSeconds} s (one lease) for the returned promises`,
       remedy: "await them before you return",
     });

@@ -145,12 +145,3 @@ test("there is no warning if the program or an adapter releases the lock itself"
   await assert.rejects(redlock.using(["k"], LEASE_MS, () => Promise.resolve()));
   assert.deepEqual(await warnings(), []);
 });
-
-test("withLock releases the fake ticket of a stubbed acquire, and ignores its failure", async (t) => {
-  const broker = await forgetful();
-  const release = t.mock.fn(() => Promise.reject(new RangeError()));
-  t.mock.method(broker, "acquire", () => Promise.resolve({ remainingMs: LEASE_MS, release }));
-
-  assert.equal(await broker.withLock("k", TIMES, () => 42), 42);
-  assert.equal(release.mock.callCount(), 1);
-});

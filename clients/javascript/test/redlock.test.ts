@@ -54,7 +54,7 @@ void describe("Redlock", { concurrency: true, timeout: 2 * MINUTE_MS }, () => {
     const redlock = new Redlock([(await startServer(t, false)).connect()], { logger });
     const first = await redlock.acquire(["a"], 4 * MINUTE_MS);
     for (const count of [1, 2]) {
-      await assert.rejects(first.extend(5 * MINUTE_MS), { code: "InvalidInput", message: /TICKETING_LONG_HOLDS/ });
+      await assert.rejects(first.extend(5 * MINUTE_MS), { code: "HoldRefused", message: /TICKETING_LONG_HOLDS/ });
       assert.equal(lines.filter((line) => line.includes("TICKETING_LONG_HOLDS")).length, count);
     }
     assert.ok(first.expiration > Date.now() + 2 * MINUTE_MS && first.expiration <= Date.now() + 4 * MINUTE_MS);
