@@ -3,83 +3,72 @@
 
 import { pause } from "./clock.js";
 import { InvalidInputError } from "./errors.js";
-import { watchFailure } from "./ignored-failure.js";
 import { Once } from "./once.js";
 import type { Ticket } from "./ticket.js";
-import { unfinishedWork, type LazyKind, type Unfinished } from "./unfinished.js";
+import type { LazyKind, Unfinished } from "./unfinished.js";
 
 /** What the error messages call the block. */
 type BlockName = "function" | "job" | "routine";
 
-export class ReturnedWork {
-  readonly #work: Unfinished;
-  readonly #handedOver = new Once();
+/**
+ * Waits until the running work or the lease has ended. Even a long hold waits for one lease at most,
+ * because the work may be waiting for the release. The ticket's lease is then cut short, so the
+ * caller must check the ticket afterwards.
+ *
+ * @throws the earliest failure of the running work, or else InvalidInputError if some of the work
+ * hasn't begun.
+ */
+export async function finishWork(
+  { lazy, promises }: Unfinished,
+  ticket: Ticket,
+  leaseSeconds: number,
+  block: BlockName,
+): Promise<void> {
+  // A block that has released its own lock means its work to continue without the lock.
+  if (promises.length > 0 && !ticket.isReleasedInTime) await wait(promises, ticket, leaseSeconds);
 
-  private constructor(work: Unfinished) {
-    this.#work = work;
+  if (lazy !== undefined) {
+    throw new InvalidInputError(
+      `the ${block} returned ${problemAndRemedy(lazy, block)}. The ${block} itself has already run`,
+    );
+  }
+}
+
+async function wait(
+  promises: Unfinished["promises"],
+  ticket: Ticket,
+  leaseSeconds: number,
+): Promise<void> {
+  const over = new Once();
+  const stop = (): void => over.happen();
+  const failures: unknown[] = [];
+  let runningCount = promises.length;
+  const onEnd = (): void => {
+    runningCount -= 1;
+    if (runningCount === 0) stop();
+  };
+  for (const promise of promises) {
+    promise.then(onEnd, (reason: unknown) => {
+      // Work that the signal has stopped must not hide the end of the lease.
+      if (!over.happened) failures.push(reason);
+      onEnd();
+    });
   }
 
-  /** Returns `undefined` if a block's result is plain data. */
-  static in(result: unknown): ReturnedWork | undefined {
-    const work = unfinishedWork(result);
-    return work === undefined ? undefined : new ReturnedWork(work);
-  }
+  const { signal } = ticket;
+  if (signal.aborted) return;
 
-  /**
-   * Waits until the running work or the lease has ended. Even a long hold waits for one lease at
-   * most, because the work may be waiting for the release. The ticket's lease is then cut short, so
-   * the caller must check the ticket afterwards.
-   *
-   * @throws InvalidInputError if some of the work hasn't begun.
-   */
-  async finish(ticket: Ticket, leaseSeconds: number, block: BlockName): Promise<void> {
-    const { lazy, promises } = this.#work;
-    // A block that has released its own lock means its work to continue without the lock.
-    if (promises.length > 0 && !ticket.isReleasedInTime) await this.#wait(ticket, leaseSeconds);
+  signal.addEventListener("abort", stop);
+  await pause(leaseSeconds * 1000, over);
+  signal.removeEventListener("abort", stop);
 
-    if (lazy !== undefined) {
-      const problem = problemAndRemedy(lazy, block);
-      throw new InvalidInputError(
-        `the ${block} returned ${problem}. The ${block} itself has already run`,
-      );
-    }
-  }
-
-  /** Call this just before the block form ends, to report the failures that its caller ignores. */
-  handOver(): void {
-    this.#handedOver.happen();
-  }
-
-  async #wait(ticket: Ticket, leaseSeconds: number): Promise<void> {
-    const { promises } = this.#work;
-    const over = new Once();
-    const stop = (): void => over.happen();
-
-    let runningCount = promises.length;
-    const onEnd = (): void => {
-      runningCount -= 1;
-      if (runningCount === 0) stop();
-    };
-    for (const promise of promises) {
-      promise.then(onEnd, (reason: unknown) => {
-        watchFailure(promise, reason, this.#handedOver);
-        onEnd();
-      });
-    }
-
-    const { signal } = ticket;
-    if (signal.aborted) return;
-
-    signal.addEventListener("abort", stop);
-    await pause(leaseSeconds * 1000, over);
-    signal.removeEventListener("abort", stop);
-
-    if (runningCount === 0) return;
+  if (runningCount > 0) {
     ticket.cutShort({
       subject: `the wait of ${leaseSeconds} s (one lease) for the returned promises`,
       remedy: "await them before you return",
     });
   }
+  if (failures.length > 0) throw failures[0];
 }
 
 function problemAndRemedy(kind: LazyKind, block: BlockName): string {

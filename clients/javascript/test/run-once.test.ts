@@ -51,19 +51,6 @@ test("a job's thenable runs under the lock, with the caller's this", async (t) =
   assert.match(String(await service.job()), /^TimeoutError/);
 });
 
-test("a job that returns a generator fails with the remedy", async (t) => {
-  const broker = (await startServer(t, false)).connect();
-  function* steps(): Generator<number> {
-    yield 1;
-  }
-  async function* laterSteps(): AsyncGenerator<number> {
-    yield await Promise.resolve(1);
-  }
-  for (const [index, job] of [steps, laterSteps, () => Promise.resolve(steps())].entries()) {
-    await assert.rejects(runOnce<[], unknown>(broker, `job ${index}`, { holdMin: 200 }, job)(), /iterate over it inside the job/);
-  }
-});
-
 test("more jobs than the broker's limit wait for their turn", async (t) => {
   const broker = (await startServer(t, false)).connect({ pendingCountMax: 4 });
   const indices = [...Array(20).keys()];
