@@ -1,4 +1,4 @@
-// Tests of the warning about a lock that was lost under a block.
+// Tests of a lock that was lost under a block.
 
 import assert from "node:assert/strict";
 import { performance } from "node:perf_hooks";
@@ -14,11 +14,13 @@ performance.now = () => realNow() + skippedMs;
 const { connect, serve, TIMES } = await import("./support/broker.js");
 const { startServer } = await import("./support/real-server.js");
 const { LeaseEndedError } = await import("../src/index.js");
+const { runOnce } = await import("../src/adapters/run-once.js");
 const { Redlock } = await import("../src/adapters/redlock.js");
 performance.now = realNow;
 
 const NO_LEADER = Buffer.from([4]);
 const LEASE_MS = TIMES.lease * 1000;
+const logger = { error: (): void => undefined };
 
 type Answer = (release: Received) => void;
 
@@ -39,109 +41,91 @@ function recordWarnings(t: TestContext): () => Promise<string[]> {
 async function forgetful(...answers: Answer[]): Promise<Broker> {
   const { address } = await serve({
     onRequest(request) {
-      if (request.op === "A") request.peer.grant(request, 7n);
+      if (request.op === "A" || request.op === "S") request.peer.grant(request, 7n);
       else (answers.shift() ?? notHeld)(request);
     },
   });
   return connect(address);
 }
 
-test("withLock returns its result and warns if an operator has freed the key", async (t) => {
-  const warnings = recordWarnings(t);
-  const server = await startServer(t);
-  const broker = server.connect();
-  await broker.withLock("k", TIMES, () => undefined);
-  assert.deepEqual(await warnings(), []);
+type Form = (broker: Broker, block: (ticket: Ticket) => unknown) => Promise<unknown>;
 
-  const token = await broker.withLock("k", TIMES, (ticket) => server.takeAway(ticket).then(() => ticket.token));
-  assert.deepEqual(await warnings(), [
-    `the lock on "k" (fencing token ${token}) was no longer held when it was released; ` +
-      "another client may have acquired it while the work was running",
-  ]);
-});
-
-test("a broker warns at most once a minute", async (t) => {
-  const warnings = recordWarnings(t);
-  const broker = await forgetful();
-  for (const key of ["a\u001b", "b"]) await broker.withLock(key, TIMES, () => undefined);
-  skippedMs += 60_000;
-  await broker.withLock("c", TIMES, () => undefined);
-
-  const keys = (await warnings()).map((warning) => /".*"/.exec(warning)![0]);
-  assert.deepEqual(keys, ['"a\\u001b"', '"c"']);
-});
-
-test("disposing of a ticket warns, and so does work that throws its own error", async (t) => {
-  const warnings = recordWarnings(t);
-  await (await (await forgetful()).acquire("k", TIMES))[Symbol.asyncDispose]();
-  assert.equal((await warnings()).length, 1);
-
-  const failing = (await forgetful()).withLock("k", TIMES, () => Promise.reject(new RangeError()));
-  await assert.rejects(failing, RangeError);
-  assert.equal((await warnings()).length, 2);
-});
-
-test("a refused attempt cannot have released the lock, so the warning remains", async (t) => {
-  const warnings = recordWarnings(t);
-  const broker = await forgetful(({ peer, requestId }) => peer.reply("E", requestId, NO_LEADER));
-  await broker.withLock("k", TIMES, () => undefined);
-  assert.equal((await warnings()).length, 1);
-});
-
-const QUIET_RETRIES: Record<string, Answer> = {
-  "a lost reply": () => undefined,
-  "a restart": ({ peer }) => peer.socket.destroy(),
-  "a change of leader": ({ peer, requestId }) => peer.reply("I", requestId),
+const FORMS: Record<string, Form> = {
+  withLock: (broker, block) => broker.withLock("k", TIMES, block),
+  runOnce: (broker, block) => runOnce(broker, "k", { holdMin: 200, logger }, block)(),
 };
-for (const [fault, answer] of Object.entries(QUIET_RETRIES)) {
-  test(`a release that is retried across ${fault} causes no warning`, async (t) => {
-    const warnings = recordWarnings(t);
-    let isAnswered = false;
-    const broker = await forgetful(answer, (release) => {
-      isAnswered = true;
-      notHeld(release);
-    });
 
-    await broker.withLock("k", TIMES, () => undefined);
-    assert.ok(isAnswered);
+for (const [name, form] of Object.entries(FORMS)) {
+  test(`${name} throws, without a warning, if an operator has freed the key`, async (t) => {
+    const warnings = recordWarnings(t);
+    const server = await startServer(t);
+
+    await assert.rejects(
+      form(server.connect(), (ticket) => server.takeAway(ticket)),
+      {
+        name: "LeaseEndedError",
+        message: /^the lock on "k" \(fencing token \d+\) ended before the work did.*an operator freed it/,
+      },
+    );
+    assert.deepEqual(await warnings(), []);
+  });
+
+  test(`${name} throws if the earlier attempt was refused, and so can't have freed the key`, async () => {
+    const broker = await forgetful(({ peer, requestId }) => peer.reply("E", requestId, NO_LEADER));
+    await assert.rejects(
+      form(broker, () => undefined),
+      LeaseEndedError,
+    );
+  });
+
+  test(`${name} reports no loss if the block throws, or releases the lock itself`, async (t) => {
+    const warnings = recordWarnings(t);
+
+    await assert.rejects(
+      form(await forgetful(), () => Promise.reject(new RangeError())),
+      RangeError,
+    );
+    assert.equal(await form(await forgetful(), (ticket) => ticket.release()), "not-held");
+    assert.equal(await form(await forgetful(), (ticket) => ticket.abandon()), undefined);
     assert.deepEqual(await warnings(), []);
   });
 }
 
-test("a lease that runs out during the release causes no warning", async (t) => {
-  const warnings = recordWarnings(t);
-  const broker = await forgetful((release) => {
+const HARMLESS_FAULTS: Record<string, Answer> = {
+  "a lost reply": () => undefined,
+  "a restart": ({ peer }) => peer.socket.destroy(),
+  "a change of leader": ({ peer, requestId }) => peer.reply("I", requestId),
+  "the end of the lease": (release) => {
     skippedMs += LEASE_MS;
     notHeld(release);
+  },
+};
+for (const [fault, answer] of Object.entries(HARMLESS_FAULTS)) {
+  test(`${fault} during the release isn't taken for a loss`, async (t) => {
+    const warnings = recordWarnings(t);
+
+    for (const form of Object.values(FORMS)) assert.equal(await form(await forgetful(answer), () => 42), 42);
+    const redlock = new Redlock([await forgetful(answer)], { logger });
+    assert.equal(await redlock.using(["k"], LEASE_MS / 2, () => Promise.resolve(42)), 42);
+    await (await (await forgetful(answer)).acquire("k", TIMES))[Symbol.asyncDispose]();
+    assert.deepEqual(await warnings(), []);
   });
-  await broker.withLock("k", TIMES, () => undefined);
-  assert.deepEqual(await warnings(), []);
-});
+}
 
-test("there is no warning if the program is told that the lease has ended", async (t) => {
+test("disposing of a ticket warns of every loss that its signal hasn't reported", async (t) => {
   const warnings = recordWarnings(t);
   const broker = await forgetful();
-  const overrun = (): void => void (skippedMs += LEASE_MS);
-  await assert.rejects(broker.withLock("k", TIMES, overrun), LeaseEndedError);
-  await assert.rejects(
-    broker.withLock("k", TIMES, () => Promise.reject(new LeaseEndedError())),
-    LeaseEndedError,
+
+  for (const key of ["a\u001b", "overrun", "told"]) {
+    const ticket = await broker.acquire(key, TIMES);
+    if (key !== "a\u001b") skippedMs += LEASE_MS;
+    if (key === "told") assert.ok(ticket.signal.aborted);
+    await ticket[Symbol.asyncDispose]();
+  }
+
+  const text = "was no longer held when it was released; another client may have acquired it while the work was running";
+  assert.deepEqual(
+    await warnings(),
+    ['"a\\u001b"', '"overrun"'].map((key) => `the lock on ${key} (fencing token 7) ${text}`),
   );
-
-  const ticket = await broker.acquire("k", TIMES);
-  overrun();
-  assert.throws(() => ticket.signal.throwIfAborted(), LeaseEndedError);
-  await ticket[Symbol.asyncDispose]();
-  assert.deepEqual(await warnings(), []);
-});
-
-test("there is no warning if the program or an adapter releases the lock itself", async (t) => {
-  const warnings = recordWarnings(t);
-  const broker = await forgetful();
-  assert.equal(await broker.withLock("k", TIMES, (ticket: Ticket) => ticket.release()), "not-held");
-  await broker.withLock("k", TIMES, (ticket) => ticket.abandon());
-
-  const redlock = new Redlock([broker], { logger: { error: () => undefined } });
-  await assert.rejects(redlock.using(["k"], LEASE_MS, () => Promise.resolve()));
-  assert.deepEqual(await warnings(), []);
 });

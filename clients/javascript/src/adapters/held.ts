@@ -46,7 +46,7 @@ export function watched(ticket: Ticket, logger: Logger, whyEnded?: () => string 
 
     const outcome = await ticket.release().catch((error: unknown) => error as TicketingError);
     if (hasEnded) return "lost";
-    if (outcome === "released" || (outcome === "not-held" && ticket.wasReleaseRepeated)) {
+    if (outcome === "released" || (outcome === "not-held" && !ticket.isNotHeldALoss)) {
       return "released";
     }
 
