@@ -13,6 +13,7 @@ class Driver
     "ready" => %w[broker timeout_ms explain],
     "acquire" => %w[broker key wait_ms wait_max_ms lease budget_ms hold_max drop explain],
     "acquire-set" => %w[broker keys wait_ms wait_max_ms lease budget_ms hold_max explain],
+    "block" => %w[broker key wait_ms lease work_ms],
     "cancel" => %w[target],
     "release" => %w[ticket],
     "lease-end" => %w[ticket],
@@ -191,6 +192,12 @@ class Driver
   def acquire_set(tag, options)
     keys = options.fetch("keys").split(",").map { |digits| text(digits) }
     granted(tag, broker(options).acquire_set(keys, **terms(options)))
+  end
+
+  def block(_tag, options)
+    seconds = Integer(options.fetch("work_ms"), 10) / 1000.0
+    broker(options).acquire(text(options.fetch("key")), **terms(options)) { sleep(seconds) }
+    "ok"
   end
 
   def cancel(_tag, options)

@@ -20,8 +20,7 @@ class ExitWarningTest < Minitest::Test
     Ticketing::Limits.send(:remove_const, :EXIT_WARNING_SECONDS_MAX) rescue nil
     Ticketing::Limits::EXIT_WARNING_SECONDS_MAX = #{10 * Server::TIMEOUT}
   RUBY
-  BLOCK = 'broker.acquire("k", wait: 60, lease: 200) { nil }'
-  LOSS = "was no longer held when it was released"
+  WARN = 'Ticketing::Callbacks.new(nil, nil).warn_in_turn("pending")'
 
   def setup
     @script = Script.new
@@ -40,7 +39,7 @@ class ExitWarningTest < Minitest::Test
     @writer.close
     2.times { @script.accept }
     @program.puts
-    yield
+    yield if block_given?
 
     Timeout.timeout(Server::TIMEOUT) { @program.read }
     @program.close
@@ -48,23 +47,13 @@ class ExitWarningTest < Minitest::Test
     @reader.read
   end
 
-  def lose_lock
-    @script.answer("A", 7)
-    @script.answer("N")
-  end
-
   def grant_and_release
     @script.answer("A", 7)
     @script.answer("R")
   end
 
-  def test_a_lost_lock
-    assert_equal 1, errors_of(BLOCK) { lose_lock }.scan(LOSS).size
-  end
-
-  def test_a_lock_that_is_lost_in_an_exit_handler_after_an_earlier_warning
-    code = "#{SLOW_HANDLER}; at_exit { #{BLOCK} }; Ticketing::Callbacks.new(nil, nil).warn_in_turn('earlier')"
-    assert_match(/earlier.*#{LOSS}/mo, errors_of(code) { lose_lock })
+  def test_a_warning_in_an_exit_handler_after_an_earlier_warning
+    assert_equal "pending\n" * 2, errors_of("#{SLOW_HANDLER}; at_exit { #{WARN} }; #{WARN}")
   end
 
   def test_an_outage_during_a_long_wait
@@ -97,20 +86,16 @@ class ExitWarningTest < Minitest::Test
   end
 
   def test_a_forked_child_does_not_wait_for_the_warning_of_its_parent
-    errors = errors_of("#{SLOW_HANDLER}; #{BLOCK}; Process.wait(fork { nil })") { lose_lock }
-    assert_equal 1, errors.scan(LOSS).size
+    assert_equal "pending\n", errors_of("#{SLOW_HANDLER}; #{WARN}; Process.wait(fork { nil })")
   end
 
   def test_a_full_pipe_stops_neither_the_broker_nor_the_exit
     nil until @writer.write_nonblock("." * 4096, exception: false) == :wait_writable
-    errors = errors_of("#{BLOCK}; ticket = broker.acquire('k', wait: 60, lease: 200)") do
-      lose_lock
-      grant_and_release
-    end
-    refute_includes errors, LOSS
+    errors = errors_of("#{WARN}; ticket = broker.acquire('k', wait: 60, lease: 200)") { grant_and_release }
+    refute_includes errors, "pending"
   end
 
   def test_a_handler_that_never_returns_does_not_stop_the_exit
-    assert_empty errors_of("def Warning.warn(*, **) = sleep; #{BLOCK}") { lose_lock }
+    assert_empty errors_of("def Warning.warn(*, **) = sleep; #{WARN}")
   end
 end

@@ -1,13 +1,12 @@
 # frozen_string_literal: true
 
-require "minitest/mock"
+require "timeout"
 require "scripted"
-require "world"
 
-# Tests the warning about a lock that was lost under a block.
+# Tests blocks whose release is answered with NotHeld.
 class LostLockTest < Minitest::Test
-  WARNING = 'ticketing: the lock on "k" (fencing token 7) was no longer held when it was released; ' \
-            "another client may have acquired it while the work was running\n"
+  LOSS = "the lease ended before the work did, so another client may have held the key; " \
+         "an operator freed it or a restarted server forgot it, so check the server's log"
 
   def setup
     @script = Script.new
@@ -21,105 +20,96 @@ class LostLockTest < Minitest::Test
     @script.close
   end
 
-  # Runs `work` under a lock, and returns its result or error, and the warnings. The block answers the
+  # Runs `program` in a thread, and returns its result or the message of its error. The block answers the
   # release; by default, the answer is NotHeld.
-  def outcome(work, lease: 30)
-    result = nil
-    _, warnings = capture_io do
-      call = Thread.new do
-        @broker.acquire("k", wait: 5, lease: lease, &work)
-      rescue StandardError => e
-        e.class
-      end
-      @script.answer("A", 7)
-      block_given? ? yield : @script.answer("N")
+  def outcome(program)
+    call = Thread.new do
+      program.call
+    rescue StandardError => e
+      e.message
+    end
+    @script.answer("A", 7)
+    block_given? ? yield : @script.answer("N")
+    call.value
+  end
 
-      result = call.value
+  def lock(lease: 30, **terms, &work) = @broker.acquire("k", wait: 5, lease: lease, **terms, &work)
+
+  def test_a_lost_lock_raises_each_time_and_prints_nothing
+    assert_silent do
+      2.times { assert_equal LOSS, outcome(-> { lock(&:token) }) }
       @broker.close
     end
-    [result, warnings]
   end
 
-  def overrun(ticket)
-    sleep(0.05) while ticket.remaining.positive?
+  def test_a_long_hold_that_is_lost_after_its_last_renewal_raises
+    result = outcome(-> { lock(hold_max: 60, &:token) }) do
+      @script.answer("G")
+      @script.answer("N")
+    end
+    assert_equal LOSS, result
   end
 
-  def test_a_lost_lock_causes_a_warning_but_no_error
-    assert_equal [7, WARNING], outcome(:token.to_proc)
+  def test_early_exits_raise
+    assert_equal LOSS, outcome(-> { lock { return 7 } })
+    assert_equal LOSS, outcome(-> { lock { break 7 } })
+    assert_equal LOSS, outcome(-> { catch(:halt) { lock { throw :halt, 7 } } })
   end
 
-  def test_a_block_that_raises_its_own_error_warns_too
-    assert_equal [KeyError, WARNING], outcome(proc { raise KeyError })
+  def test_the_exception_of_the_block_wins_and_nothing_is_printed
+    assert_silent do
+      assert_equal "own", outcome(-> { lock { raise "own" } })
+      @broker.close
+    end
+  end
+
+  def test_a_timeout_is_not_replaced
+    assert_equal "execution expired", outcome(-> { Timeout.timeout(2) { lock { sleep } } })
+  end
+
+  def test_a_killed_thread_stays_killed
+    assert_nil outcome(-> { lock { Thread.current.kill } })
   end
 
   def test_a_refused_attempt_cannot_have_released_the_lock
-    result = outcome(:token.to_proc) do
+    result = outcome(-> { lock(&:token) }) do
       @script.answer("E", Ticketing::Wire::NO_LEADER)
       @script.answer("N")
     end
-    assert_equal [7, WARNING], result
+    assert_equal LOSS, result
   end
 
-  def test_no_warning_after_a_confirmed_release
-    assert_equal [7, ""], outcome(:token.to_proc) { @script.answer("R") }
+  def test_no_error_if_the_block_released_the_lock
+    assert_equal false, outcome(-> { lock(&:release) })
   end
 
-  def test_no_warning_if_the_block_released_the_lock
-    assert_equal [false, ""], outcome(:release.to_proc)
-  end
-
-  def test_no_warning_if_the_block_raises_lease_ended
-    assert_equal [Ticketing::LeaseEndedError, ""], outcome(proc { raise Ticketing::LeaseEndedError })
-  end
-
-  def test_no_warning_if_acquire_raises_lease_ended
-    assert_equal [Ticketing::LeaseEndedError, ""], outcome(method(:overrun), lease: 1)
-  end
-
-  def test_a_late_block_that_raises_its_own_error_warns
-    assert_equal [KeyError, WARNING], outcome(proc { |ticket| overrun(ticket) || raise(KeyError) }, lease: 1)
-  end
-
-  def test_no_warning_if_the_lease_runs_out_during_the_release
+  def test_no_error_if_the_lease_runs_out_during_the_release
     tickets = Thread::Queue.new
-    result = outcome(proc { |ticket| (tickets << ticket) && 7 }, lease: 1) do
-      overrun(tickets.pop)
+    result = outcome(-> { lock(lease: 1) { |ticket| (tickets << ticket) && 7 } }) do
+      ticket = tickets.pop
+      sleep(0.05) while ticket.remaining.positive?
       @script.answer("N")
     end
-    assert_equal [7, ""], result
+    assert_equal 7, result
   end
 
-  def test_no_warning_for_a_release_that_is_retried_after_a_lost_reply
-    assert_quiet_retry { @script.next }
+  def test_no_error_for_a_release_that_is_retried_after_a_lost_reply
+    assert_retry_succeeds { @script.next }
   end
 
-  def test_no_warning_for_a_release_that_is_retried_across_a_restart
-    assert_quiet_retry { @script.peers.delete(@script.next.first).socket.close }
+  def test_no_error_for_a_release_that_is_retried_across_a_restart
+    assert_retry_succeeds { @script.peers.delete(@script.next.first).socket.close }
   end
 
-  def test_no_warning_for_a_release_that_is_retried_across_a_change_of_leader
-    assert_quiet_retry { @script.answer("I") }
+  def test_no_error_for_a_release_that_is_retried_across_a_change_of_leader
+    assert_retry_succeeds { @script.answer("I") }
   end
 
-  def assert_quiet_retry
-    result = outcome(:token.to_proc) do
+  def assert_retry_succeeds
+    result = outcome(-> { lock(&:token) }) do
       yield
       assert_equal 7, @script.answer("N").token
     end
-    assert_equal [7, ""], result
-  end
-
-  def test_a_handler_that_raises_does_not_disturb_the_call_or_closing
-    Warning.stub(:warn, ->(*, **) { raise NotImplementedError }) do
-      assert_equal [7, ""], outcome(:token.to_proc)
-    end
-  end
-
-  def test_a_broker_warns_at_most_once_a_minute
-    world = World.single
-    _, warnings = capture_io do
-      [0, 59, 60].each { |seconds| world.grant(seconds).warn_of_loss(world.now + seconds) }
-    end
-    assert_equal %w[0 60], warnings.scan(/fencing token (\d+)/).flatten
+    assert_equal 7, result
   end
 end
