@@ -21,6 +21,7 @@ namespace Ticketing.Conformance
             ["ready"] = new[] { "broker", "timeout_ms", "explain" },
             ["acquire"] = new[] { "broker", "key", "wait_ms", "wait_max_ms", "lease", "budget_ms", "hold_max", "drop", "explain" },
             ["acquire-set"] = new[] { "broker", "keys", "wait_ms", "wait_max_ms", "lease", "budget_ms", "hold_max", "explain" },
+            ["block"] = new[] { "broker", "key", "wait_ms", "lease", "work_ms" },
             ["cancel"] = new[] { "target" },
             ["release"] = new[] { "ticket" },
             ["lease-end"] = new[] { "ticket" },
@@ -117,6 +118,10 @@ namespace Ticketing.Conformance
                 case "acquire":
                 case "acquire-set":
                     return await Acquire(tag, options);
+                case "block":
+                    var times = new AcquireOptions(Milliseconds(options["wait_ms"]), Milliseconds(options["lease"]) * 1000);
+                    await Find(Brokers, options["broker"]).WithLockAsync(Key(options["key"]), times, _ => Task.Delay(Milliseconds(options["work_ms"])));
+                    return "ok";
                 case "cancel":
                     Find(Cancels, options["target"]).Cancel();
                     return "ok";

@@ -175,7 +175,7 @@ namespace Ticketing
         /// <summary>
         /// Acquires the lock on one key, runs your work, and releases the lock even if the work throws. Throws
         /// <see cref="LockTimeoutException"/> if the lock isn't granted within the wait, and <see cref="LeaseEndedException"/> if
-        /// the work returns after the lease has ended.
+        /// the lease ended or the lock was lost before the work returned.
         /// </summary>
         /// <remarks>
         /// The work isn't interrupted when the lease ends, so pass <see cref="Ticket.LeaseEnd"/> to the calls that need the lock.
@@ -196,7 +196,7 @@ namespace Ticketing
         /// <returns>A task that completes when the work is done and the release has ended.</returns>
         /// <exception cref="LockTimeoutException">The lock wasn't granted within the wait.</exception>
         /// <exception cref="LeaseEndedException">
-        /// The lease ended before the work returned or released the lock, so part of the work may have run unprotected.
+        /// The work outlasted the lease, or the lock was lost earlier, so part of the work may have run unprotected.
         /// </exception>
         /// <exception cref="TicketingException">The acquire failed for another reason, and the work didn't run.</exception>
         /// <exception cref="OperationCanceledException">
@@ -221,7 +221,7 @@ namespace Ticketing
         /// <returns>A task that completes when the work is done and the release has ended.</returns>
         /// <exception cref="LockTimeoutException">The lock wasn't granted within the wait.</exception>
         /// <exception cref="LeaseEndedException">
-        /// The lease ended before the work returned or released the lock, so part of the work may have run unprotected.
+        /// The work outlasted the lease, or the lock was lost earlier, so part of the work may have run unprotected.
         /// </exception>
         /// <exception cref="TicketingException">The acquire failed for another reason, and the work didn't run.</exception>
         /// <exception cref="OperationCanceledException">

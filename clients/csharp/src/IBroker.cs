@@ -25,6 +25,7 @@ namespace Ticketing
             WithLockSetAsync(new[] { key }, options, work, cancellationToken);
 
         /// <inheritdoc cref="Broker.WithLockSetAsync"/>
+        /// <remarks>A ticket of your own class is only disposed, so only its <see cref="ITicket.LeaseEnd"/> can report a loss.</remarks>
         async Task WithLockSetAsync(
             IEnumerable<string> keys, AcquireOptions options, Func<ITicket, Task> work, CancellationToken cancellationToken = default)
         {

@@ -130,10 +130,10 @@ namespace Ticketing
         /// <summary>How long a long wait may fail to get into any server's queue before the broker warns.</summary>
         internal static readonly TimeSpan WarningDelay = TimeSpan.FromSeconds(10);
 
-        /// <summary>The minimum time between a broker's warnings about long waits, or about lost locks.</summary>
+        /// <summary>The minimum time between a broker's warnings about long waits.</summary>
         internal static readonly TimeSpan WarningPause = TimeSpan.FromSeconds(60);
 
-        /// <summary>How long the end of a block waits for the warning about a lost lock to be written.</summary>
+        /// <summary>How long disposing a ticket waits for the warning about a lost lock to be written.</summary>
         internal static readonly TimeSpan WarningWriteMax = TimeSpan.FromSeconds(1);
 
         /// <summary>How long an acquire with wait 0 may search for a server.</summary>

@@ -3,24 +3,16 @@ using System.Threading.Tasks;
 
 namespace Ticketing
 {
-    /// <summary>Warns that a lock was lost under a block that would otherwise end without an error. Thread-safe.</summary>
-    internal sealed class LossWarning
+    /// <summary>Warns that a disposed ticket's lock was lost. Throwing instead could replace an exception that is in flight.</summary>
+    internal static class LossWarning
     {
-        private readonly object gate = new object();
-        private TimeSpan quietUntil;
-
         /// <summary>
-        /// Writes the warning, unless the broker has done so recently. Writing may block, so it gets its own thread. Await the task,
-        /// or a program that exits right after the block could lose the warning. The task ends after
-        /// <see cref="Limits.WarningWriteMax"/> at the latest, because standard error may be a full pipe.
+        /// Writes the warning. Writing may block, so it gets its own thread. Await the task, or a program that exits right after
+        /// the block could lose the warning. The task ends after <see cref="Limits.WarningWriteMax"/> at the latest, because
+        /// standard error may be a full pipe.
         /// </summary>
-        internal async Task Write(byte[][] keys, ulong token)
+        internal static async Task Write(byte[][] keys, ulong token)
         {
-            if (!TakeTurn(Clock.Now))
-            {
-                return;
-            }
-
             string line = $"Ticketing: warning: the lock on {Keys.Quoted(keys)} (fencing token {token}) was no longer held "
                 + "when it was released; another client may have acquired it while the work was running";
             try
@@ -36,20 +28,6 @@ namespace Ticketing
             catch (Exception)
             {
                 // The work is done, so a faulty writer or a shortage of threads must not make the block fail.
-            }
-        }
-
-        internal bool TakeTurn(TimeSpan now)
-        {
-            lock (gate)
-            {
-                if (now < quietUntil)
-                {
-                    return false;
-                }
-
-                quietUntil = now + Limits.WarningPause;
-                return true;
             }
         }
     }

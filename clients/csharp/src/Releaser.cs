@@ -19,8 +19,6 @@ namespace Ticketing
             this.events = events;
         }
 
-        internal LossWarning LossWarning { get; } = new LossWarning();
-
         /// <summary>Whether any release or withdrawal is still being retried in the background.</summary>
         internal bool HasBackgroundRetries => !backgroundRetries.IsEmpty;
 

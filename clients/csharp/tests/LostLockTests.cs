@@ -8,25 +8,24 @@ using Ticketing.DistributedLock;
 
 namespace Ticketing.Tests
 {
-    /// <summary>The warning about a lock that was lost under a block. These tests replace standard error, so they run alone.</summary>
+    /// <summary>Blocks whose release is answered with NotHeld. These tests replace standard error, so they run alone.</summary>
     [TestFixture]
     public sealed class LostLockTests : BrokerFixture
     {
         private const string Key = "lost-under-a-block";
+        private const string Loss = "the lease ended before the work did, so another client may have held the key; "
+            + "an operator freed it or a restarted server forgot it, so check the server's log";
+
         private static readonly AcquireOptions Short = new AcquireOptions(TimeSpan.FromSeconds(5), TimeSpan.FromSeconds(2));
 
         [Test]
-        public async Task ALostLockWarnsOnceForEachBroker()
+        public async Task AwaitUsingWarnsAboutEachLostLock()
         {
-            string[] warnings = await Warnings("N", async broker =>
-            {
-                await broker.WithLockAsync(Key + "\t", Times, _ => Task.CompletedTask);
-                await EmptyBlock(broker);
-            });
+            string[] warnings = await Warnings("N", broker => Task.WhenAll(EmptyBlock(broker), EmptyBlock(broker)));
 
-            string expected = $"Ticketing: warning: the lock on \"{Key}\\u0009\" (fencing token 1) was no longer held "
+            static string Expected(int token) => $"Ticketing: warning: the lock on \"{Key}\\u0009\" (fencing token {token}) was no longer held "
                 + "when it was released; another client may have acquired it while the work was running";
-            Assert.That(warnings, Is.EqualTo(new[] { expected }));
+            Assert.That(warnings, Is.EquivalentTo(new[] { Expected(1), Expected(2) }));
         }
 
         [TestCase("N", 1)]
@@ -38,11 +37,17 @@ namespace Ticketing.Tests
         [TestCase("IN", 0)]
         [TestCase("IEN", 0)]
         [TestCase("-N", 0)]
-        public async Task ABlockWarnsOnlyIfNoEarlierAttemptCanHaveFreedTheLock(string answers, int count) =>
+        public async Task ALossIsReportedOnlyIfNoEarlierAttemptCanHaveFreedTheLock(string answers, int count)
+        {
             Assert.That(await Warnings(answers, EmptyBlock), Has.Length.EqualTo(count));
 
+            Task? call = null;
+            Assert.That(await Warnings(answers, broker => Task.WhenAny(call = broker.WithLockAsync(Key, Times, _ => Task.CompletedTask))), Is.Empty);
+            Assert.That(call!.Exception?.InnerException?.Message, Is.EqualTo(count == 0 ? null : Loss));
+        }
+
         [Test]
-        public async Task AProgramOrAdapterThatReleasesTheLockItselfGetsNoWarning()
+        public async Task AProgramOrAdapterThatReleasesTheLockItselfGetsNoErrorOrWarning()
         {
             string[] warnings = await Warnings("N", async broker =>
             {
@@ -55,8 +60,11 @@ namespace Ticketing.Tests
         }
 
         [Test]
-        public async Task ABlockThatThrowsLeaseEndedIsSilent() =>
-            Assert.That(await Warnings("N", broker => Fails(ErrorCode.LeaseEnded, () => broker.WithLockAsync(Key, Short, Outlast))), Is.Empty);
+        public async Task TheExceptionOfTheWorkWinsWithoutAWarning()
+        {
+            static Task Call(Broker broker) => broker.WithLockAsync(Key, Times, _ => throw new LockTimeoutException());
+            Assert.That(await Warnings("N", broker => Fails(ErrorCode.Timeout, () => Call(broker))), Is.Empty);
+        }
 
         [Test]
         public async Task AwaitUsingIsSilentAfterItsLeaseHasExpired()
@@ -106,17 +114,9 @@ namespace Ticketing.Tests
             });
         }
 
-        [Test]
-        public void TheWarningComesAgainAfterAMinute()
-        {
-            var warning = new LossWarning();
-            bool[] turns = new[] { 0, 59, 60 }.Select(seconds => warning.TakeTurn(TimeSpan.FromSeconds(seconds))).ToArray();
-            Assert.That(turns, Is.EqualTo(new[] { true, false, true }));
-        }
-
         private static async Task EmptyBlock(Broker broker)
         {
-            await using Ticket ticket = await broker.AcquireAsync(Key, Times);
+            await using Ticket ticket = await broker.AcquireAsync(Key + "\t", Times);
         }
 
         private static Task Outlast(Ticket ticket) => ScriptedServer.Until(() => ticket.Remaining == TimeSpan.Zero, "the end of the lease");
