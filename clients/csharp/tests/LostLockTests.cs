@@ -13,8 +13,8 @@ namespace Ticketing.Tests
     public sealed class LostLockTests : BrokerFixture
     {
         private const string Key = "lost-under-a-block";
-        private const string Loss = "the lease ended before the work did, so another client may have held the key; "
-            + "an operator freed it or a restarted server forgot it, so check the server's log";
+        private const string Loss = "the lock on \"" + Key + "\" (fencing token 1) ended before the work did, so another client may have held "
+            + "the key; an operator freed it or the server lost it in a restart, so check the server's log";
 
         private static readonly AcquireOptions Short = new AcquireOptions(TimeSpan.FromSeconds(5), TimeSpan.FromSeconds(2));
 

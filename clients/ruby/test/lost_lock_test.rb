@@ -5,8 +5,8 @@ require "scripted"
 
 # Tests blocks whose release is answered with NotHeld.
 class LostLockTest < Minitest::Test
-  LOSS = "the lease ended before the work did, so another client may have held the key; " \
-         "an operator freed it or a restarted server forgot it, so check the server's log"
+  LOSS = 'the lock on "k" (fencing token 7) ended before the work did, so another client may have held ' \
+         "the key; an operator freed it or the server lost it in a restart, so check the server's log"
 
   def setup
     @script = Script.new
