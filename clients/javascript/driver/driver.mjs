@@ -2,6 +2,7 @@
 
 import { once } from "node:events";
 import { createInterface } from "node:readline";
+import { setTimeout as sleep } from "node:timers/promises";
 import { Broker, TicketingError } from "ticketing-client";
 
 const brokers = new Map();
@@ -103,6 +104,10 @@ const verbs = {
   acquire,
   "acquire-set": acquire,
   pairs,
+  async block(_tag, { broker, key, wait_ms: waitMs, lease, work_ms: workMs }) {
+    const options = { wait: Number(waitMs) / 1000, lease: Number(lease) };
+    return find(brokers, broker).withLock(keyOf(key), options, () => sleep(Number(workMs), "ok"));
+  },
   async ready(_tag, { broker, timeout_ms: timeoutMs }) {
     await find(brokers, broker).ready(Number(timeoutMs) / 1000);
     return "ok";
@@ -139,6 +144,7 @@ const known = {
   ready: ["broker", "timeout_ms", "explain"],
   acquire: ["broker", "key", "wait_ms", "wait_max_ms", "lease", "budget_ms", "hold_max", "drop", "explain"],
   "acquire-set": ["broker", "keys", "wait_ms", "wait_max_ms", "lease", "budget_ms", "hold_max", "explain"],
+  block: ["broker", "key", "wait_ms", "lease", "work_ms", "explain"],
   cancel: ["target"],
   release: ["ticket"],
   "lease-end": ["ticket"],
