@@ -10,7 +10,7 @@ import threading
 from collections import deque
 from collections.abc import Callable, Coroutine
 from pathlib import Path
-from time import perf_counter_ns
+from time import perf_counter_ns, sleep
 from typing import Any
 
 sys.path.insert(0, str(Path(__file__).parent / "src"))
@@ -34,6 +34,7 @@ KNOWN = {
     "ready": {"explain", "broker", "timeout_ms"},
     "acquire": {"explain", "broker", "key", "drop", *TERMS},
     "acquire-set": {"explain", "broker", "keys", *TERMS},
+    "block": {"explain", "broker", "key", "wait_ms", "lease", "work_ms"},
     "cancel": {"target"},
     "release": {"ticket"},
     "drop": {"ticket"},
@@ -296,6 +297,11 @@ class AsyncDriver:
         self.tickets[tag] = await broker.acquire_set(keys(options), **terms(options))
         return granted(tag, self.tickets[tag])
 
+    async def block(self, tag: str, options: Options) -> str:
+        async with self.brokers[options["broker"]].acquire(text(options["key"]), **terms(options)):
+            await asyncio.sleep(int(options["work_ms"]) / 1000)
+        return f"{tag} ok"
+
     async def release(self, tag: str, options: Options) -> str:
         released = await self.tickets.for_release(options["ticket"]).release()
         return f"{tag} {'released' if released else 'not-held'}"
@@ -400,6 +406,11 @@ class BlockingDriver:
             keys(options), **terms(options), cancellation=self.cancellations[tag]
         )
         return granted(tag, self.tickets[tag])
+
+    def block(self, tag: str, options: Options) -> str:
+        with self.brokers[options["broker"]].acquire(text(options["key"]), **terms(options)):
+            sleep(int(options["work_ms"]) / 1000)
+        return f"{tag} ok"
 
     def release(self, tag: str, options: Options) -> str:
         released = self.tickets.for_release(options["ticket"]).release()
