@@ -28,6 +28,7 @@ var _ gocron.Locker = (*Locker)(nil)
 // run has finished. It must be whole seconds, from 1 s to 30 days. For a job that runs at an interval, such as a
 // DurationJob, choose about 80 % of the interval, because each host counts from its own start. For fixed times,
 // choose more than the difference between your hosts' clocks, and at most 80 % of the shortest time between runs.
+// With gocron's WithLimitConcurrentJobs and LimitModeWait, a run that is queued for longer than holdMin is repeated.
 func NewLocker(broker *ticketing.Broker, holdMin time.Duration, options Options) (*Locker, error) {
 	holds, err := newHolds(broker, options)
 	if err := errors.Join(err, checkTime("holdMin", holdMin, time.Second, holdMaxMax)); err != nil {
