@@ -1,7 +1,6 @@
 """Tests of the asyncio client against a scripted server."""
 
 import asyncio
-import logging
 from collections.abc import AsyncIterator, Awaitable, Callable
 from contextlib import asynccontextmanager
 
@@ -258,10 +257,9 @@ def test_a_failed_release_of_a_with_block_is_logged(caplog: pytest.LogCaptureFix
 
         task = asyncio.create_task(work())
         await table.answer("A", 3)
-        await table.answer("N")
-        with caplog.at_level(logging.WARNING, "ticketing"):
-            await task
-        assert "was no longer held" in caplog.text
+        await table.answer("E", 7)
+        await task
+        assert "was not released" in caplog.text
 
     run(test)
 

@@ -56,26 +56,28 @@ def listener() -> Iterator[tuple[int, str]]:
         yield server.fileno(), "http://{}:{}".format(*server.getsockname())
 
 
-def get(url: str) -> str:
-    with urllib.request.urlopen(url, timeout=PATIENCE) as response:
+def get(url: str, body: bytes | None = None) -> str:
+    with urllib.request.urlopen(url, body, timeout=PATIENCE) as response:
         text: str = response.read().decode()
         return text
 
 
-def get_two(url: str, locks: LockServer) -> list[str]:
-    """Send two requests that wait for the same lock at the same time."""
-    with QuickBroker(locks.address) as broker, ThreadPoolExecutor() as pool:
-        with broker.acquire("order", wait=5, lease=30):
-            answers = [pool.submit(get, url) for _ in range(2)]
-            locks.expect("order", 3)
-        return [answer.result() for answer in answers]
-
-
-def test_fastapi_on_uvloop(locks: LockServer) -> None:
-    with listener() as (descriptor, url):
+def test_fastapi_on_uvloop(
+    locks: LockServer, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.chdir(tmp_path)
+    with listener() as (descriptor, url), ThreadPoolExecutor() as pool:
         arguments = ["--fd", str(descriptor), "--loop", "uvloop", "--log-level", "warning"]
         with running(*MODULE, "uvicorn", "fastapi_app:app", *arguments, inherited=(descriptor,)):
-            assert get_two(url, locks) == ['"uvloop"'] * 2
+            with urllib.request.urlopen(f"{url}/stream", timeout=PATIENCE) as stream:
+                assert stream.readline() == b"uvloop\n"
+                locks.expect("order", 1)
+            locks.expect_free()
+
+            with QuickBroker(locks.address) as broker, broker.acquire("seat-7", wait=5, lease=30):
+                sales = [pool.submit(get, f"{url}/seats/7", b"") for _ in range(2)]
+                locks.expect("seat-7", 3)
+            assert sorted(sale.result() for sale in sales) == ["false", "true"]
 
 
 def check_workers(url: str, broker: Broker) -> None:

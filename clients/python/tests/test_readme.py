@@ -21,8 +21,12 @@ PAGES = "".join((SOURCES.parent / page).read_text() for page in ("README.md", "a
 EXAMPLES: dict[str, str] = dict(EXAMPLE.findall(PAGES))
 
 
+def test_the_only_excerpt_is_from_the_tested_fastapi_application() -> None:
+    (excerpt,) = set(re.findall(r"```python\n(.*?)```", PAGES, re.S)) - set(EXAMPLES.values())
+    assert excerpt in (SOURCES.parent / "tests/frameworks/fastapi_app.py").read_text()
+
+
 def test_the_examples_pass_mypy(tmp_path: Path) -> None:
-    assert len(EXAMPLES) == PAGES.count("```python")
     for name, code in EXAMPLES.items():
         (tmp_path / name).write_text(code)
     # With our strict settings, and the cache of our own type check.
