@@ -105,7 +105,7 @@ final class Limits {
     /** A long wait that no server takes for this long causes a warning. */
     static final Duration WARNING_DELAY = Duration.ofSeconds(10);
 
-    /** Least time between two warnings of a broker about long waits, or about lost locks. */
+    /** Least time between two warnings of a broker about long waits. */
     static final Duration WARNING_PAUSE = Duration.ofSeconds(60);
 
     /** Time for an acquire with wait 0 to find a server that accepts it. */

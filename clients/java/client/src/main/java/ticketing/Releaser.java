@@ -15,8 +15,6 @@ final class Releaser {
     /** A release ends the restarts of its grant. */
     final Holds holds;
 
-    final LossWarning lossWarning = new LossWarning();
-
     private final Router router;
     private final Timers timers;
     private final Events events;

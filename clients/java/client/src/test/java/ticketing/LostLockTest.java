@@ -1,7 +1,7 @@
 package ticketing;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
-import static org.junit.jupiter.api.Assertions.assertFalse;
+import static org.junit.jupiter.api.Assertions.assertNull;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
@@ -10,6 +10,7 @@ import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.Consumer;
+import java.util.function.Supplier;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
@@ -30,15 +31,15 @@ class LostLockTest {
     }
 
     @Test
-    void aLostLockWarnsOnceForEachBroker() throws Exception {
+    void closingALostLockWarnsEveryTime() throws Exception {
         List<String> warnings = warnings("N", broker -> {
             broker.acquire(KEY + "\t", TIMES).close();
-            broker.acquire(KEY, TIMES).close();
+            broker.acquire(KEY + "\t", TIMES).close();
         });
 
         String expected = "the lock on \"" + KEY + "\\u0009\" (fencing token 1) was no longer held when it was "
                 + "released; another client may have acquired it while the work was running";
-        assertEquals(List.of(expected), warnings);
+        assertEquals(List.of(expected, expected.replace("token 1", "token 2")), warnings);
     }
 
     @Test
@@ -83,10 +84,10 @@ class LostLockTest {
         List<String> warnings = warnings("N", broker -> {
             Ticket ticket = broker.acquire(KEY, AcquireOptions.of(Duration.ofSeconds(5), Duration.ofSeconds(3)));
             // Kotlin's withLock takes these steps, so the test can let the lease end before the last one.
-            Runnable warnIfLost = Losses.check(ticket);
+            Supplier<TicketingException.LeaseEnded> loss = Losses.check(ticket);
             assertEquals(ReleaseOutcome.NOT_HELD, ticket.release());
             ScriptedServer.until(() -> ticket.remaining().isZero(), "the end of the lease");
-            warnIfLost.run();
+            assertNull(loss.get());
         });
 
         assertEquals(List.of(), warnings);
@@ -104,20 +105,9 @@ class LostLockTest {
     }
 
     @Test
-    void theWarningComesAgainAfterAMinute() {
-        LossWarning warning = new LossWarning();
-        long now = System.nanoTime();
-        long minute = Duration.ofMinutes(1).toNanos();
-
-        assertTrue(warning.takeTurn(now));
-        assertFalse(warning.takeTurn(now + minute - 1));
-        assertTrue(warning.takeTurn(now + minute));
-    }
-
-    @Test
     void kotlinCanCheckAMockedTicket() {
         Ticket mock = Mockito.mock(Ticket.class);
-        Losses.check(mock).run();
+        assertNull(Losses.check(mock).get());
         assertEquals(new TicketingException.LeaseEnded().getMessage(), Losses.leaseEnded(mock).getMessage());
         Mockito.verifyNoInteractions(mock);
     }

@@ -3,24 +3,45 @@ package ticketing
 import kotlinx.coroutines.awaitCancellation
 import kotlinx.coroutines.runBlocking
 import org.junit.jupiter.api.Assertions.assertEquals
-import org.junit.jupiter.api.Assertions.assertThrows
+import org.junit.jupiter.api.Assertions.assertTrue
 import org.junit.jupiter.api.Test
 import org.junit.jupiter.api.Timeout
+import org.junit.jupiter.api.assertThrows
+import ticketing.TicketingException.LeaseEnded
 import ticketing.kotlin.acquireOptions
 import ticketing.kotlin.releaseSuspending
 import ticketing.kotlin.withLock
+import java.util.concurrent.CompletableFuture
 import java.util.concurrent.atomic.AtomicInteger
 import kotlin.time.Duration.Companion.seconds
 
-/** The warning about a lock that was lost under `withLock`. */
+/** What `withLock` does if its lock was lost. */
 @Timeout(60)
 class LostLockTest {
     private val key = "lost-under-with-lock"
     private val times = acquireOptions(wait = 5.seconds, lease = 30.seconds)
 
     @Test
-    fun `a lost lock warns once, and the block returns its result`() {
-        val count = warningCount("N") { broker -> repeat(2) { assertEquals(7, broker.withLock(key, times) { 7 }) } }
+    fun `a lost lock throws LeaseEnded every time, and is silent`() {
+        val hold = acquireOptions(wait = 5.seconds, lease = 30.seconds, holdMax = 600.seconds)
+        val count = warningCount("N") { broker ->
+            for (options in listOf(times, times, hold)) {
+                val error = assertThrows<LeaseEnded> { broker.withLock(key, options) { 7 } }
+                assertTrue("an operator freed it or a restarted server forgot it" in error.message.orEmpty())
+            }
+        }
+        assertEquals(0, count)
+    }
+
+    @Test
+    fun `a lost lock hides neither the block's exception nor the failure of its result`() {
+        val failure = ArithmeticException()
+        val failed = CompletableFuture.failedFuture<Int>(failure)
+
+        val count = warningCount("N") { broker ->
+            assertThrows<ArithmeticException> { broker.withLock(key, times) { throw failure } }
+            assertThrows<LeaseEnded> { broker.withLock<Any>(key, times) { failed } }
+        }
         assertEquals(1, count)
     }
 
@@ -40,9 +61,7 @@ class LostLockTest {
     fun `a block that outlasts its lease throws LeaseEnded with the details, and is silent`() {
         val short = acquireOptions(wait = 5.seconds, lease = 3.seconds)
         val count = warningCount("N") { broker ->
-            val error = assertThrows(TicketingException.LeaseEnded::class.java) {
-                runBlocking { broker.withLock(key, short) { awaitCancellation() } }
-            }
+            val error = assertThrows<LeaseEnded> { broker.withLock(key, short) { awaitCancellation() } }
             assertEquals("the lease of 3 s", error.message?.substringBefore(" ended before the work did"))
         }
         assertEquals(0, count)
@@ -53,7 +72,7 @@ class LostLockTest {
         val next = AtomicInteger()
         val friendly = ScriptedServer.friendly()
         val server = ScriptedServer.single { request ->
-            if (request.op == 'A' || request.withdraws(request)) {
+            if (request.op != 'R' || request.withdraws(request)) {
                 friendly.accept(request)
             } else {
                 val answer = answers[minOf(next.getAndIncrement(), answers.lastIndex)]
