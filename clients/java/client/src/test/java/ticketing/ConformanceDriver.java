@@ -37,6 +37,7 @@ public final class ConformanceDriver {
             Map.entry(
                     "acquire-set",
                     Set.of("broker", "keys", "wait_ms", "wait_max_ms", "lease", "budget_ms", "hold_max")),
+            Map.entry("block", Set.of("broker", "key", "wait_ms", "lease", "work_ms")),
             Map.entry("cancel", Set.of("target")),
             Map.entry("release", Set.of("ticket")),
             Map.entry("lease-end", Set.of("ticket")),
@@ -120,6 +121,7 @@ public final class ConformanceDriver {
                 return "ok";
             });
             case "acquire", "acquire-set" -> acquire(verb, tag, options);
+            case "block" -> later(tag, () -> block(options));
             case "cancel" -> {
                 find(pending, options.get("target")).cancel(false);
                 print(tag, "ok");
@@ -160,10 +162,23 @@ public final class ConformanceDriver {
         return "ok";
     }
 
-    private void acquire(String verb, String tag, Map<String, String> options) {
-        AcquireOptions times = AcquireOptions.of(
+    private static AcquireOptions times(Map<String, String> options) {
+        return AcquireOptions.of(
                 Duration.ofMillis(Long.parseLong(options.get("wait_ms"))),
                 Duration.ofSeconds(Long.parseLong(options.get("lease"))));
+    }
+
+    private String block(Map<String, String> options) {
+        try (Ticket _ = broker(options).acquire(key(options.get("key")), times(options))) {
+            Thread.sleep(Long.parseLong(options.get("work_ms")));
+            return "ok";
+        } catch (InterruptedException interrupted) {
+            throw new IllegalStateException(interrupted);
+        }
+    }
+
+    private void acquire(String verb, String tag, Map<String, String> options) {
+        AcquireOptions times = times(options);
         if (options.containsKey("wait_max_ms")) {
             times = times.withWaitMax(Duration.ofMillis(Long.parseLong(options.get("wait_max_ms"))));
         }
