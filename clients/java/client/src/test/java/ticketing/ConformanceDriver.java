@@ -169,12 +169,15 @@ public final class ConformanceDriver {
     }
 
     private String block(Map<String, String> options) {
-        try (Ticket _ = broker(options).acquire(key(options.get("key")), times(options))) {
+        Ticket ticket = broker(options).acquire(key(options.get("key")), times(options));
+        try (ticket) {
             Thread.sleep(Long.parseLong(options.get("work_ms")));
-            return "ok";
         } catch (InterruptedException interrupted) {
             throw new IllegalStateException(interrupted);
         }
+
+        // Closing only warns of the loss for which Kotlin's withLock throws.
+        return ticket.isLost() ? "error LeaseEnded" : "ok";
     }
 
     private void acquire(String verb, String tag, Map<String, String> options) {

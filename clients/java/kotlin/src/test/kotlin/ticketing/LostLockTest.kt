@@ -27,7 +27,7 @@ class LostLockTest {
         val count = warningCount("N") { broker ->
             for (options in listOf(times, times, hold)) {
                 val error = assertThrows<LeaseEnded> { broker.withLock(key, options) { 7 } }
-                assertTrue("an operator freed it or a restarted server forgot it" in error.message.orEmpty())
+                assertTrue("an operator freed it or the server lost it in a restart" in error.message.orEmpty())
             }
         }
         assertEquals(0, count)
