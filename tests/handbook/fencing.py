@@ -96,16 +96,17 @@ def check_sale(store, claim, sale):
 
 
 def check_no_row(database):
-    def reason(token):
-        database.run(recipe("When no row matches"), token)
+    def reason(token, owner):
+        database.run(recipe("When no row matches"), token, owner)
         return database.cursor.fetchone()
 
     claim, sale = around_payment(recipe("Sell a seat"))
     database.free_seats()
     database.run(claim, SECOND)
-    assert reason(FIRST) == (None, True)
+    assert reason(FIRST, "a") == (None, True)
     database.run(sale, SECOND, "b")
-    assert reason(THIRD) == ("b", False)
+    assert reason(THIRD, "b") == (True, False), "the database must compare the ids"
+    assert reason(THIRD, "a") == (False, False)
 
 
 def check_several_seats(database):

@@ -10,8 +10,9 @@ import re
 import time
 from collections.abc import Callable, Iterator
 from concurrent.futures import Future, ThreadPoolExecutor, wait
+from decimal import Decimal
 from typing import Any, NamedTuple
-from uuid import uuid4
+from uuid import UUID, uuid4
 
 import psycopg
 import pymysql
@@ -37,6 +38,7 @@ ATTEMPTS_MAX = 3
 OVERPAID = f"paid {2 * BALANCE} from a balance of {BALANCE}"
 PAID_TWICE = "a payout was paid twice"
 WRONG_ANSWER = "the caller got a wrong answer"
+WRONG_RECORDS = "the records are wrong"
 WRONG_BALANCE = "the debits don't match the payments"
 ENDLESS = "the caller would retry forever"
 # The order of "Sell a seat": claim, pay, record. Even an idempotency key doesn't make it safe.
@@ -54,6 +56,7 @@ COMMIT;
 DUPLICATE = "duplicate key"
 INVALID = "invalid value"
 RESEND = "send it again with the same key"
+CONVERT = "convert them to lower case with hyphens"
 
 Step = tuple[str, str]
 Values = dict[str, Any]
@@ -108,6 +111,10 @@ class Provider:
             self.payments.append((key, recipient, amount))
         return lost is None
 
+    def take_back(self) -> None:
+        """The bank returns the last payment. A repeated call still gets the first confirmation."""
+        self.payments.pop()
+
 
 def steps_of(sql: str) -> list[Step]:
     """Return the statements with their comments, and `PAY` where the provider is called."""
@@ -117,7 +124,13 @@ def steps_of(sql: str) -> list[Step]:
 
 def without_fence(sql: str) -> str:
     """Return the recipe for those who use no lock server."""
-    return re.sub(r".*\$token.*\n", "", sql)
+    return re.sub(r"UPDATE accounts SET fence[^;]*;.*\n", "", sql)
+
+
+def key_in(values: Values) -> str:
+    """Return the idempotency key: the selected reference or id, or else the caller's id."""
+    key = values.get("reference", values["id"])
+    return str(key).upper() if isinstance(key, UUID) else key  # As Swift prints a UUID.
 
 
 def mistake_in(error: Exception) -> str:
@@ -154,7 +167,7 @@ class Account:
         for index, (statement, comment) in enumerate(steps):
             before(index)
             if statement == PAY:
-                if not self.provider.pay(values["id"], values["recipient"], values["amount"]):
+                if not self.provider.pay(key_in(values), values["recipient"], values["amount"]):
                     return "not confirmed"
                 continue
 
@@ -191,7 +204,7 @@ class Account:
                 return comment
             self.answers.append((request["id"], cursor.fetchone()[0]))
         elif "retry" not in stop:
-            is_refused = stop == INVALID or "refusal" in stop
+            is_refused = INVALID in stop or "refusal" in stop
             self.answers.append((request["id"], "refused" if is_refused else "due"))
         return stop
 
@@ -201,6 +214,10 @@ class Account:
         cursor.execute("SELECT id FROM payouts WHERE account = %s AND state = 'due'", (self.id,))
         for (payout,) in cursor.fetchall():
             self.follow(cursor, paying, {"id": str(payout)}, lambda index: None)
+
+    def deposit(self, amount: int) -> None:
+        deposit = "UPDATE accounts SET balance = balance + %s WHERE id = %s"
+        self.database.observer.execute(deposit, (amount, self.id))
 
     def pass_hours(self, hours: int) -> None:
         self.provider.hour += hours
@@ -214,7 +231,7 @@ class Account:
     def check_limit(self, funds: int = BALANCE) -> int:
         """Check that nothing was paid twice or beyond the funds, and return the sum paid."""
         payments = self.provider.payments
-        assert len(payments) == len({key for key, *_ in payments}), PAID_TWICE
+        assert len(payments) == len({UUID(key) for key, *_ in payments}), PAID_TWICE
         paid = sum(amount for *_, amount in payments)
         assert paid <= funds, f"paid {paid} from a balance of {funds}"
         return paid
@@ -225,11 +242,12 @@ class Account:
         paid = self.check_limit(funds)
 
         assert self.records("due") == [], "a payout was left unpaid"
-        assert self.records("paid") == sorted(self.provider.payments), "the records are wrong"
+        assert self.records("paid") == sorted(self.provider.payments), WRONG_RECORDS
         balance = self.database.rows("SELECT balance FROM accounts WHERE id = %s", self.id)
         assert balance == [(funds - paid,)], WRONG_BALANCE
         for payout, state in self.answers:
-            assert (state != "refused") == (payout in self.provider.expiry_hours), WRONG_ANSWER
+            is_paid = any(key == payout for key, *_ in self.provider.payments)
+            assert (state != "refused") == is_paid, WRONG_ANSWER
         return paid
 
 
@@ -335,8 +353,7 @@ def check_refusal_is_final(database: Database, sql: str) -> None:
     request = account.new_request(2 * BALANCE)
     account.serve(database.rival, request, 2)
 
-    deposit = "UPDATE accounts SET balance = balance + %s WHERE id = %s"
-    database.observer.execute(deposit, (BALANCE, account.id))
+    account.deposit(BALANCE)
     account.serve(database.worker, request, 3)
     assert account.settle_and_check(2 * BALANCE) == 0
 
@@ -349,6 +366,40 @@ def check_bad_input(database: Database, sql: str) -> None:
         stops = (account.serve(database.worker, request, token) for token in range(ATTEMPTS_MAX))
         assert any("retry" not in stop for stop in stops), f"{mistake}: {ENDLESS}"
         assert account.settle_and_check() == 0
+
+
+def check_amounts(database: Database, sql: str) -> None:
+    for fraction in (Decimal("0.5"), Decimal("1.5"), 1.25, "1.5", BALANCE + 0.25):
+        account = Account(database, sql)
+        request = account.new_request(BALANCE) | {"amount": fraction}
+        stops = [account.serve(database.worker, request, token) for token in range(2)]
+        assert account.settle_and_check() == 0, f"{fraction}: {WRONG_ANSWER}"
+        assert all(INVALID in stop for stop in stops), f"{fraction}: {WRONG_ANSWER}"
+
+    # If the database subtracted the caller's floating-point number, it would round this balance.
+    account = Account(database, sql)
+    account.deposit(2**60)
+    account.serve(database.worker, account.new_request(1) | {"amount": 1.0}, 1)
+    assert account.settle_and_check(BALANCE + 2**60) == 1
+
+
+def check_spellings(database: Database, sql: str, is_converted: bool) -> None:
+    """A confirmation is lost. Then a request with the id in another spelling pays, or the job."""
+    spellings = str.upper, lambda id: UUID(id).hex
+    for spell, is_retried in itertools.product(spellings, (False, True)):
+        account = Account(database, sql)
+        request = account.new_request(BALANCE // 2)
+        spelt = spell(request["id"])
+        respelt = request | {"id": str(UUID(spelt)) if is_converted else spelt}
+        account.provider.loses = "answer"
+        account.serve(database.worker, request if is_retried else respelt, 1)
+        if is_retried:
+            account.serve(database.worker, respelt, 2)
+            paying = account.steps[account.commit_step + 1 :]
+            account.follow(database.worker, paying, respelt, lambda index: None)
+
+        account.answers.clear()  # They have the caller's spelling.
+        assert account.settle_and_check() == BALANCE // 2
 
 
 def check_reused_id(database: Database, lookup: str) -> None:
@@ -377,12 +428,15 @@ def restore(
         cursor.execute(statement, {"id": request["id"]})
 
 
-def restore_twice(database: Database, sql: str, step: int) -> None:
+def restore_twice(database: Database, sql: str, step: int, is_returned: bool) -> None:
     """A second operator starts while the first is at `step`, and a third comes afterwards."""
     account = Account(database, PAGE)
     request = account.new_request(BALANCE)
-    account.provider.rejected_keys.add(request["id"])
+    if not is_returned:
+        account.provider.rejected_keys.add(request["id"])
     account.serve(database.worker, request, 1)
+    if is_returned:
+        account.provider.take_back()
     account.answers.clear()  # It was "due", which the rejection has outdated.
     rivals = []
 
@@ -401,18 +455,46 @@ def restore_twice(database: Database, sql: str, step: int) -> None:
 
     account.serve(database.worker, request, 2)
     assert account.settle_and_check() == 0
+    assert account.answers == [(request["id"], "refused")], WRONG_ANSWER
 
 
 def check_restores(database: Database, sql: str) -> None:
-    for amount, paid in ((BALANCE, BALANCE), (2 * BALANCE, 0)):  # Paid, and never debited.
-        account = Account(database, PAGE)
-        request = account.new_request(amount)
-        account.serve(database.worker, request, 1)
-        restore(database.worker, sql, request)
-        assert account.settle_and_check() == paid
+    account = Account(database, PAGE)
+    never_debited = account.new_request(2 * BALANCE)
+    account.serve(database.worker, never_debited, 1)
+    restore(database.worker, sql, never_debited)
+    assert account.settle_and_check() == 0
 
-    for step in range(len(statements(sql))):
-        restore_twice(database, sql, step)
+    for step, is_returned in itertools.product(range(len(statements(sql))), (False, True)):
+        restore_twice(database, sql, step, is_returned)
+
+
+def confirm_late(database: Database, sql: str, step: int) -> None:
+    """The bank returns a payout, whose confirmation arrives at `step` of the restore."""
+    account = Account(database, sql)
+    request = account.new_request(BALANCE)
+    account.provider.loses = "answer"
+    account.serve(database.worker, request, 1)
+    account.provider.take_back()
+    account.answers.clear()
+    confirmation, _ = account.steps[-1]
+    rivals = []
+
+    def before(index: int) -> None:
+        if index == step:
+            rivals.append(pool.submit(database.rival.execute, confirmation, request))
+            database.wait_until_done_or_blocked(rivals)
+
+    with ThreadPoolExecutor(1) as pool:
+        restore(database.worker, RESTORE, request, before)
+        before(len(statements(RESTORE)))
+        rivals[0].result(PATIENCE_SECONDS)
+    assert account.settle_and_check() == 0
+
+
+def check_late_confirmations(database: Database, sql: str) -> None:
+    for step in range(len(statements(RESTORE)) + 1):
+        confirm_late(database, sql, step)
 
 
 def check_paused_payer(database: Database, is_rejected: bool, restores_unsent: bool) -> None:
@@ -448,14 +530,17 @@ def check(name: str, database: Database, table: str, broker: Broker) -> None:
     check_unclear_answers(database, PAGE)
     check_refusal_is_final(database, PAGE)
     check_bad_input(database, PAGE)
+    check_amounts(database, PAGE)
+    check_spellings(database, PAGE, is_converted=name == "MySQL" and CONVERT in SECTION)
     check_reused_id(database, LOOKUP)
     check_restores(database, RESTORE)
+    check_late_confirmations(database, PAGE)
     for is_rejected in (False, True):
         check_paused_payer(database, is_rejected, restores_unsent=False)
 
     with Control(PAGE, SALE_ORDER, OVERPAID).breaking(PAGE) as sql:
         check_freezes(database, sql, broker)
-    with Control(" AND balance >= $amount", "", OVERPAID).breaking(PAGE) as sql:
+    with Control("WHERE balance >=", "WHERE 0 <=", OVERPAID).breaking(PAGE) as sql:
         check_freezes(database, without_fence(sql), None)
     age_limit = re.search(" AND created > [^;]*", PAGE)[0]
     with Control(age_limit, "", PAID_TWICE).breaking(PAGE) as sql:
@@ -466,8 +551,18 @@ def check(name: str, database: Database, table: str, broker: Broker) -> None:
         check_bad_input(database, sql)
     with Control(" AND amount = $amount", "", WRONG_ANSWER).breaking(LOOKUP) as sql:
         check_reused_id(database, sql)
-    with Control(" AND state = 'due' FOR UPDATE", "", WRONG_BALANCE).breaking(RESTORE) as sql:
+    with Control(" AND amount = $amount", "", WRONG_ANSWER).breaking(PAGE) as sql:
+        check_amounts(database, sql)
+    stored_amount = "- (SELECT amount FROM payouts WHERE id = $id)"
+    with Control(stored_amount, "- $amount", WRONG_BALANCE).breaking(PAGE) as sql:
+        check_amounts(database, sql)
+    guard = " AND state IN ('due', 'paid') FOR UPDATE"
+    with Control(guard, "", WRONG_BALANCE).breaking(RESTORE) as sql:
         check_restores(database, sql)
+    with Control(" AND state = 'due';", ";", WRONG_RECORDS).breaking(PAGE) as sql:
+        check_late_confirmations(database, sql)
+    with Control("CAST(id AS char(36)) AS reference, ", "", PAID_TWICE).breaking(PAGE) as sql:
+        check_spellings(database, sql, is_converted=False)
     with Control(RESEND, "restore", OVERPAID).breaking(SECTION) as text:
         check_paused_payer(database, is_rejected=False, restores_unsent=RESEND not in text)
     print(f"payouts: {name} passed {count} races, and the order of the sale {OVERPAID}", flush=True)
