@@ -12,6 +12,7 @@ python="${CI_TOOLS:-$PWD/target/ci-tools}/handbook/bin/python"
 PYTHONPATH=clients/python/src "$PROGRAMS/ticketing-server" dev -- "$python" tests/handbook/frameworks.py
 PYTHONPATH=clients/python/src "$PROGRAMS/ticketing-server" dev -- "$python" -B tests/handbook/payouts.py
 PATH="${CI_TOOLS:-$PWD/target/ci-tools}/minio/bin:$PATH" PYTHONPATH=clients/python/src "$python" -B tests/handbook/object_storage.py
+PATH="$PROGRAMS:$PATH" PYTHONPATH=clients/python/src "$python" -B tests/handbook/daily_job.py
 PATH="$PROGRAMS:$PATH" PYTHONPATH=clients/python/src python3 -B tests/handbook/operating.py
 PATH="$PROGRAMS:$PATH" PYTHONPATH=clients/python/src python3 -B tests/handbook/rotating.py
 PATH="$PROGRAMS:$PATH" PYTHONPATH=clients/python/src python3 -B tests/handbook/changing.py

@@ -1,4 +1,4 @@
-"""Reads the code of docs/src/fencing.md, fenced-writes.md and payments.md."""
+"""Reads the code of the handbook's recipes."""
 
 import pathlib
 import re
