@@ -8,14 +8,13 @@ import pytest
 
 import handbook
 from clients import url_of_notes
-from commands import CHART, PATIENCE_SECONDS, REPOSITORY, SCRATCH, CommandError, eventually, run
+from commands import PATIENCE_SECONDS, REPOSITORY, SCRATCH, CommandError, eventually, run
 from kubelet import Kubelet
 from pod import Pod
+from test_released import released_chart
 
 POD = "ticketing-0"
 WAIT_SECONDS = 282
-#: The last release whose single server granted on an empty volume by default.
-LAST_THAT_GRANTED = "93284c8c"
 FORM = """
 const { parts } = require(process.argv[1]).results("kubernetes", Number(process.argv[2]));
 console.log(parts[0].text);
@@ -100,7 +99,7 @@ def test_the_first_installation_and_a_lost_volume_wait_and_then_grant(kubelet: K
 
 
 @pytest.mark.parametrize("value", ["grant", "refuse"])
-def test_a_lost_volume_waits_once_another_value_is_removed(kubelet: Kubelet, value: str) -> None:
+def test_a_lost_volume_waits_once_another_value_is_changed(kubelet: Kubelet, value: str) -> None:
     handbook.follow(handbook.CREATE_TOKENS, handbook.CREATE_SINGLE_VALUES)
     handbook.add_values(f"onMissingState: {value}\n")
     handbook.follow(handbook.INSTALL)
@@ -108,7 +107,7 @@ def test_a_lost_volume_waits_once_another_value_is_removed(kubelet: Kubelet, val
 
     # The upgrade must not depend on a pod that works.
     with kubelet.paused():
-        handbook.follow(handbook.CREATE_SINGLE_VALUES, handbook.UPGRADE.partition("&&")[2])
+        handbook.follow(f"{handbook.UPGRADE_WITHOUT_FILE} --set onMissingState=wait")
         old = kubelet.pods[POD]
         handbook.follow(handbook.REPLACE_SINGLE_VOLUME, " --wait=false")
     new = next_pod(kubelet, old)
@@ -117,17 +116,13 @@ def test_a_lost_volume_waits_once_another_value_is_removed(kubelet: Kubelet, val
 
 
 def test_an_upgrade_with_reused_values_and_a_missed_mount_lose_no_lock(kubelet: Kubelet) -> None:
-    tree = f"{LAST_THAT_GRANTED}:packaging/helm"
-    run("git archive --output", Path("helm.tar").resolve(), tree, cwd=REPOSITORY)
-    run("tar -xf helm.tar")
     handbook.follow(handbook.CREATE_TOKENS, handbook.CREATE_SINGLE_VALUES)
-    run("helm install ticketing", f"./{CHART.name}", "--values", "ticketing.yaml")
+    handbook.add_values(handbook.SKIP_WAIT)
+    run("helm install ticketing --values ticketing.yaml", released_chart(Path.cwd()))
     old = next_pod(kubelet)
-    # Every pod runs today's program, which needs this for the record that the old one wrote itself.
-    eventually(lambda: old.execute("init"), CommandError)
     hold(kubelet)
 
-    run("helm upgrade ticketing --reuse-values", CHART)
+    handbook.follow(f"{handbook.UPGRADE_WITHOUT_FILE} --set onMissingState=wait")
     pod = next_pod(kubelet, old)
     assert_held(kubelet)
 

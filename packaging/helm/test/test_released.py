@@ -12,6 +12,12 @@ COMMIT = (REPOSITORY / "tests/compatibility/releases.txt").read_text().split()[-
 FIXED_FIELDS = ["podManagementPolicy", "selector", "serviceName", "volumeClaimTemplates"]
 
 
+def released_chart(folder: Path) -> Path:
+    run("git archive --output", folder / "helm.tar", f"{COMMIT}:packaging/helm", cwd=REPOSITORY)
+    run("tar -xf helm.tar", cwd=folder)
+    return folder / CHART.name
+
+
 def fixed_fields(chart: Path, values: Path) -> dict[str, object]:
     objects = yaml.safe_load_all(run("helm template shop", chart, "--values", values))
     (found,) = (each for each in objects if each["kind"] == "StatefulSet")
@@ -20,9 +26,7 @@ def fixed_fields(chart: Path, values: Path) -> dict[str, object]:
 
 
 def test_the_values_of_the_last_release_keep_their_stateful_set(tmp_path: Path) -> None:
-    run("git archive --output", tmp_path / "helm.tar", f"{COMMIT}:packaging/helm", cwd=REPOSITORY)
-    run("tar -xf helm.tar", cwd=tmp_path)
-    released = tmp_path / CHART.name
+    released = released_chart(tmp_path)
     # `helm upgrade --reuse-values` replaces the chart's defaults by those of the installed one.
     with_old_defaults = shutil.copytree(CHART, tmp_path / "reused")
     shutil.copy(released / "values.yaml", with_old_defaults)

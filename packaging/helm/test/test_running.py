@@ -187,7 +187,7 @@ def test_a_single_server_that_was_made_durable_keeps_its_locks_over_a_crash(kube
     with connect(kubelet) as broker:
         before = acquire(broker)
         assert "\ndurable false\n" in single.execute("status")
-        run("helm upgrade ticketing packaging/helm/ticketing --reuse-values --set durable=true")
+        handbook.follow(f"{handbook.UPGRADE_WITHOUT_FILE} --set durable=true")
         wait_for_new_pods(kubelet, {single.address})
         after = acquire(broker)
         process = kubelet.pods["ticketing-0"].process
