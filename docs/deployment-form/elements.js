@@ -12,12 +12,12 @@
     return created;
   };
 
-  /** Text with `code` and [links](#anchor). */
+  /** Text with `code` and [links](#anchor). Links open in a new tab, because leaving the page would lose its secrets. */
   const prose = (text) =>
     text.split(/(`[^`]+`|\[[^\]]+\]\([^)]+\))/).map((part) => {
       if (part.startsWith("`")) return element("code", {}, part.slice(1, -1));
       const [, name, href] = /^\[([^\]]+)\]\(([^)]+)\)$/.exec(part) ?? [];
-      return name ? element("a", { href }, name) : part;
+      return name ? element("a", { href, target: "_blank" }, name) : part;
     });
 
   /** Radio buttons; each option has a value, a name and perhaps help. */
