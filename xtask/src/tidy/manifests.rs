@@ -2,16 +2,16 @@
 
 use super::Source;
 
-const DESIGN_PAGE: &str = "docs/src/design.md";
+const DEPENDENCIES_PAGE: &str = "DEPENDENCIES.md";
 
 pub(super) fn check(sources: &[Source]) -> Vec<String> {
     let text = |path: &str| sources.iter().find(|source| source.path == path).map(|s| &*s.text);
     let manifest = text("Cargo.toml").unwrap_or_default();
     let mut errors = check_version(manifest, text("README.md").unwrap_or_default());
-    let design = text(DESIGN_PAGE).unwrap_or_default();
+    let purposes = text(DEPENDENCIES_PAGE).unwrap_or_default();
     for name in dependencies(manifest) {
-        if !design.contains(&format!("`{name}`")) {
-            errors.push(format!("{name}: add its purpose to \"Dependencies\" in {DESIGN_PAGE}"));
+        if !purposes.contains(&format!("`{name}`")) {
+            errors.push(format!("{name}: add its purpose to {DEPENDENCIES_PAGE}"));
         }
         if !sources.iter().any(|source| uses(source, name)) {
             errors.push(format!("{name}: no crate uses it; remove it from Cargo.toml"));
@@ -62,7 +62,7 @@ fn uses(source: &Source, name: &str) -> bool {
 mod tests {
     use super::*;
 
-    fn errors(readme: &str, design: &str, member: &str) -> usize {
+    fn errors(readme: &str, purposes: &str, member: &str) -> usize {
         let source = |path: &str, text: &str| Source { path: path.into(), text: text.into() };
         let manifest = "[workspace.package]\nrust-version = \"1.90\"\n\n\
                         [workspace.dependencies]\nticketing-a = { path = \"a\" }\nring = \"1\"\n\n\
@@ -70,7 +70,7 @@ mod tests {
         check(&[
             source("Cargo.toml", manifest),
             source("README.md", readme),
-            source(DESIGN_PAGE, design),
+            source(DEPENDENCIES_PAGE, purposes),
             source("a/Cargo.toml", member),
         ])
         .len()
