@@ -17,6 +17,7 @@ PAGE = (REPOSITORY / "docs" / "src" / "docker.md").read_text()
 FILE, SECRET, INIT, START, LOCK = re.findall(r"compose\.py -->\n```\w+\n([^`]*)```", PAGE)
 COMPOSE = yaml.safe_load(FILE)
 (SERVICE,) = COMPOSE["services"].values()
+(UNATTENDED,) = re.findall(r"`(TICKETING_ON_MISSING_STATE: \w+)`", PAGE)
 IMAGE_USER = 65532
 
 
@@ -89,6 +90,14 @@ def main() -> None:
             assert "first#min" in output_of([*server, "locks"], settings), "the lock is lost"
             processes.kill(name)
             processes.running[name].wait()
+
+        root = processes.directory / "lost" / "unattended"
+        root.parent.mkdir()
+        settings = create_container(root, project) | yaml.safe_load(UNATTENDED)
+        server = [*as_user, f"{root}/ticketing-server"]
+        processes.start("unattended", *server, **settings)
+        status = subprocess.run([*server, "status"], env=os.environ | settings, capture_output=True)
+        assert b"waiting_for the predecessor's leases" in status.stdout, status
     print("compose.py: passed")
 
 

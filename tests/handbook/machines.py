@@ -45,7 +45,7 @@ def prepare_site() -> None:
         mkdir -p /etc/ticketing
         cp packaging/ticketing-server.service /etc
         mount -t tmpfs -o mode=755 none /usr/local/sbin
-        install "$(command -v ticketing-server)" /usr/local/sbin
+        install "$(command -v ticketing-server)" "$(command -v ticketing)" /usr/local/sbin
         install tests/handbook/systemctl.sh /usr/local/sbin/systemctl
     """)
 

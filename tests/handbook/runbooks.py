@@ -1,4 +1,4 @@
-"""Pastes the blocks of runbooks.md for a lost node and for a forced recovery into a TLS cluster."""
+"""Pastes the blocks of runbooks.md for a lost server, a lost node and a forced recovery."""
 
 import re
 import shutil
@@ -16,7 +16,10 @@ RECOVERY_SECONDS = 282
 
 PAGE = (REPOSITORY / "docs" / "src" / "runbooks.md").read_text()
 BLOCKS = re.findall(r"runbooks\.py -->\n```sh\n([^`]*)```", PAGE)
-PREPARE, PACK, UNPACK, CERTIFY, JOIN, STOP, PERMIT, START, LOOK, WAIT = BLOCKS
+RESTORE, PRINT_TOKEN, PREPARE, PACK, UNPACK, CERTIFY, JOIN, STOP, PERMIT, START, LOOK, WAIT = BLOCKS
+SYSTEMD = (REPOSITORY / "docs" / "src" / "systemd.md").read_text()
+_, *CONFIGURE, INIT, ENABLE = re.findall(r"```sh\n([^`]*)```", SYSTEMD)[:6]
+(SAVE,) = re.findall(r"runbooks\.py -->\n```sh\n([^`]*)```", SYSTEMD)
 
 
 def first_start(slot: int, kept: Path) -> Machine:
@@ -60,6 +63,27 @@ def begin_again(machines: list[Machine]) -> None:
             machine.paste(block)
 
 
+def replace_single_server(is_long: bool) -> None:
+    """Neither machine has the name in the certificate, so the token's check can't rely on it."""
+    old = Machine(0)
+    for block in (*CONFIGURE, INIT, ENABLE, SAVE):
+        old.paste(block)
+    old_token = int(old.paste(PRINT_TOKEN))
+    assert (old.home / "settings.tar").stat().st_mode & 0o077 == 0, "other users can read the keys"
+
+    new = Machine(1)
+    shutil.move(old.home / "settings.tar", new.home)
+    old.lose()
+    for block in (RESTORE, INIT.replace(" init ", " init --wait "), START):
+        new.paste(block)
+    check_waiting(new, "the predecessor's leases")
+
+    if is_long:
+        new.paste(WAIT, RECOVERY_SECONDS + PATIENCE_SECONDS)
+        assert int(new.paste(PRINT_TOKEN)) > old_token
+    new.lose()
+
+
 def main(directory: Path, is_long: bool) -> None:
     slots = ",".join(f"{host(slot)}:5225" for slot in SLOTS)
     command = ["ticketing-server", "cluster", "new", "--tls", "--slots", slots]
@@ -92,5 +116,6 @@ def main(directory: Path, is_long: bool) -> None:
 
 if __name__ == "__main__":
     prepare_site()
+    replace_single_server(is_long="--long" in sys.argv)
     with tempfile.TemporaryDirectory() as work:
         main(Path(work), is_long="--long" in sys.argv)
