@@ -55,15 +55,17 @@ async function wait(
     });
   }
 
-  const { signal } = ticket;
-  if (signal.aborted) return;
+  // A program's tests may stub `acquire` with a fake ticket, which lacks these members.
+  const maybeFake: Partial<Ticket> = ticket;
+  const { signal } = maybeFake;
+  if (signal?.aborted === true) return;
 
-  signal.addEventListener("abort", stop);
+  signal?.addEventListener("abort", stop);
   await pause(leaseSeconds * 1000, over);
-  signal.removeEventListener("abort", stop);
+  signal?.removeEventListener("abort", stop);
 
   if (runningCount > 0) {
-    ticket.cutShort({
+    maybeFake.cutShort?.({
       subject: `the wait of ${leaseSeconds} s (one lease) for the returned promises`,
       remedy: "await them before you return",
     });

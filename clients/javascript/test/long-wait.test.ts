@@ -100,3 +100,11 @@ test("after a short outage too, the time in the background counts from the end o
   const count = server.requests.length + 1;
   await until(() => server.requests.length > count, "a retry");
 });
+
+test("redlock gives a wrapper of the broker a wait beside waitMax", async () => {
+  const broker = connect((await serve({ onRequest: friendly() })).address);
+  const acquireSet = (keys: string[], { wait, lease }: AcquireOptions): Promise<unknown> =>
+    broker.acquireSet(keys, { wait, lease });
+  const redlock = new Redlock([{ acquireSet } as unknown as Broker], { retryCount: -1 });
+  await assert.doesNotReject(redlock.acquire(["k"], 60_000).then((lock) => lock.release()));
+});

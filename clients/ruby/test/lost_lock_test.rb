@@ -63,6 +63,10 @@ class LostLockTest < Minitest::Test
     end
   end
 
+  def test_a_block_that_exits_the_program_prints_the_error
+    assert_output(nil, "ticketing: #{LOSS}\n") { outcome(-> { assert_raises(SystemExit) { lock { exit } } }) }
+  end
+
   def test_a_timeout_is_not_replaced
     assert_equal "execution expired", outcome(-> { Timeout.timeout(2) { lock { sleep } } })
   end
