@@ -11,8 +11,8 @@ pub enum CredentialError {
     /// A certificate or its key can't be used.
     #[error(transparent)]
     Tls(#[from] TlsError),
-    /// The tokens can't be used while one of their files is missing, unreadable or empty. That may
-    /// only last until a disk is mounted or a secret is delivered.
+    /// A token file or the rights file is missing, unreadable or blank. That may only last until a
+    /// disk is mounted or a secret is delivered.
     #[error("{0}")]
     TokensIncomplete(String),
     /// A token, or the content of a token file or the rights file, is refused.

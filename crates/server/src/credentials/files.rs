@@ -67,9 +67,9 @@ impl Files {
         &self.tokens.in_force.faults
     }
 
-    /// Whether a token file or the rights file was missing, unreadable or empty at the start.
-    pub(super) const fn lacked_a_token_file(&self) -> bool {
-        self.tokens.lacked_a_file
+    /// Whether each of [`Self::token_faults`] is about a missing, unreadable or blank file.
+    pub(super) const fn only_lacks_tokens(&self) -> bool {
+        self.tokens.in_force.faults.len() <= self.tokens.in_force.blank_fault_count
     }
 
     pub(crate) fn is_empty(&self) -> bool {

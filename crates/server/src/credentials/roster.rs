@@ -11,7 +11,7 @@ use super::tokens::{Form, Role, Tokens};
 use crate::config::Settings;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
-use ticketing_auth::{ClientToken, PeerTokens, TokenForms, TokenList};
+use ticketing_auth::{ClientToken, PeerTokens, TokenForms, TokenList, decode, trimmed_lines};
 
 /// Maximum number of warnings, and separately of faults. Each adds a line to the log and the
 /// status.
@@ -98,6 +98,8 @@ pub(super) struct Roster {
     rights: Option<RightsFile>,
     deletions: Deletions,
     pub(super) faults: Vec<String>,
+    /// How many of the faults are about a file that [`is_blank`].
+    pub(super) blank_fault_count: usize,
     pub(super) warnings: Vec<String>,
 }
 
@@ -106,6 +108,12 @@ pub(super) struct Roster {
 struct Refusals {
     rights: Option<String>,
     sources: Vec<(Source, String)>,
+}
+
+/// Whether a file is missing or unreadable, or has nothing but comments.
+fn is_blank(content: &Result<Vec<u8>, String>) -> bool {
+    let text = decode(content.as_deref().unwrap_or_default());
+    text.is_ok_and(|text| trimmed_lines(&text).all(|line| line.is_empty() || line.starts_with('#')))
 }
 
 impl Roster {
@@ -134,6 +142,7 @@ impl Roster {
                 Ok(edited) => Some(edited),
                 Err(fault) => {
                     next.faults.push(fault);
+                    next.blank_fault_count += usize::from(is_blank(&content));
                     is_rights_valid = false;
                     let content = content.unwrap_or_default();
                     self.rights.as_ref().map(|rights| rights.without_deleted_lines(&content))
@@ -151,7 +160,12 @@ impl Roster {
             let refusal = refusal.map(|(_, fault)| fault.as_str());
             if let Some(path) = source.path.clone() {
                 source.tokens = self.tokens_before(&source, &sources, refusal.is_some());
-                source.reload(&path, &read(&path), refusal, &mut context);
+                let content = read(&path);
+                let fault_count = context.faults.len();
+                source.reload(&path, &content, refusal, &mut context);
+                if is_blank(&content) {
+                    next.blank_fault_count += context.faults.len() - fault_count;
+                }
             } else if let Some(fault) = refusal {
                 context.faults.push(fault.into());
                 source.tokens.clear();

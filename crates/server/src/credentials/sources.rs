@@ -16,7 +16,7 @@ impl ClientCredentials {
     /// If any token or file can't be used. The message says what to do.
     pub(crate) fn read(settings: &Settings, files: &mut Files) -> Result<Self, CredentialError> {
         if let Some(fault) = files.token_faults().first() {
-            return Err(match files.lacked_a_token_file() {
+            return Err(match files.only_lacks_tokens() {
                 true => CredentialError::TokensIncomplete(fault.clone()),
                 false => CredentialError::TokensRefused(fault.clone()),
             });

@@ -20,7 +20,6 @@ pub(super) struct TokenWatch {
     /// What special files have given, such as the pipe in `--token-file <(command)`. They can only
     /// be read once.
     pipes: Contents,
-    pub(super) lacked_a_file: bool,
     pub(super) in_force: Roster,
     /// The result of the last check if it still has to settle, and how many checks have waited.
     pending: Option<(Roster, u32)>,
@@ -35,14 +34,11 @@ impl TokenWatch {
         let first = |(_, path): (_, &Path)| (path.to_owned(), ReadFile::first(path).content);
         let mut contents: Contents = settings.files().map(first).collect();
         let in_force = reloaded(&Roster::default(), &settings, &mut contents);
-        let has_text = |bytes: &[u8]| !bytes.trim_ascii().is_empty();
-        let lacked_a_file = !contents.values().all(|it| it.as_deref().is_ok_and(has_text));
 
         contents.retain(|path, _| !path.is_file() && settings.files().any(|(_, it)| it == path));
         Self {
             settings,
             pipes: contents,
-            lacked_a_file,
             pending: None,
             tokens: Current::new(in_force.tokens.clone()),
             peer_tokens: in_force.peer_tokens().map(Current::new),
