@@ -18,7 +18,7 @@ from recipes import recipe
 from servers import PATIENCE_SECONDS, free_address, init, temporary_processes
 
 TABLE, SCRIPT, CRONTAB = (
-    recipe("Run a job once a day", language, "long-jobs") for language in ("sql", "sh", "text")
+    recipe("Run a job once a day", language, "long-jobs") for language in ("sql", "sh", "crontab")
 )
 OUTAGE_SECONDS = 20
 DAY, NEXT_DAY = "2030-03-04", "2030-03-05"
