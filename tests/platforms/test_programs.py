@@ -185,6 +185,19 @@ class Locking(Case):
         self.assertNotEqual(lock.wait(PATIENCE_SECONDS), 0)
         self.assert_ends(connection)
 
+    @unittest.skipUnless(IS_WINDOWS, "the tests of crates/cli cover Linux")
+    def test_a_helper_that_is_left_behind_is_named_or_stopped_quietly(self) -> None:
+        _, (address, *_) = self.serve()
+        helper = [sys.executable, "-c", "import time; time.sleep(200)"]
+        command = (sys.executable, "-c", f"import subprocess; subprocess.Popen({helper!r})")
+        lock = (COMMAND_LINE, "lock", "seat", "--addresses", address, "--grace", "1s")
+
+        named = run(*lock, "--", *command)
+        self.assertEqual(named.returncode, 124)
+        self.assertRegex(named.stderr, r"behind \(.*python\.exe")
+        self.assertNotIn("ticketing-server", named.stderr)
+        self.assertEqual(run(*lock, "--stop-leftovers", "--", *command).returncode, 0)
+
     @unittest.skipIf(sys.platform == "darwin", "there, no process is left to end the command")
     def test_killing_the_command_line_kills_a_child_of_the_command(self) -> None:
         lock, connection = self.lock("250s")

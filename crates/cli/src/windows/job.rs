@@ -1,21 +1,25 @@
 //! A Windows job object. Processes can't leave it, and the system kills them when this process
 //! exits.
 
+use std::collections::BTreeSet;
 use std::io;
 use std::os::windows::io::{AsRawHandle, HandleOrInvalid, HandleOrNull, OwnedHandle};
 use std::process::Child;
 use std::ptr;
 use windows_sys::Win32::Foundation::HANDLE;
 use windows_sys::Win32::System::Diagnostics::ToolHelp::{
-    CreateToolhelp32Snapshot, TH32CS_SNAPTHREAD, THREADENTRY32, Thread32First, Thread32Next,
+    CreateToolhelp32Snapshot, PROCESSENTRY32W, Process32FirstW, Process32NextW, TH32CS_SNAPPROCESS,
+    TH32CS_SNAPTHREAD, THREADENTRY32, Thread32First, Thread32Next,
 };
 use windows_sys::Win32::System::JobObjects::{
-    AssignProcessToJobObject, CreateJobObjectW, JOB_OBJECT_LIMIT_KILL_ON_JOB_CLOSE,
+    AssignProcessToJobObject, CreateJobObjectW, IsProcessInJob, JOB_OBJECT_LIMIT_KILL_ON_JOB_CLOSE,
     JOBOBJECT_BASIC_ACCOUNTING_INFORMATION, JOBOBJECT_EXTENDED_LIMIT_INFORMATION,
     JobObjectBasicAccountingInformation, JobObjectExtendedLimitInformation,
     QueryInformationJobObject, SetInformationJobObject, TerminateJobObject,
 };
-use windows_sys::Win32::System::Threading::{OpenThread, ResumeThread, THREAD_SUSPEND_RESUME};
+use windows_sys::Win32::System::Threading::{
+    OpenProcess, OpenThread, PROCESS_QUERY_INFORMATION, ResumeThread, THREAD_SUSPEND_RESUME,
+};
 
 pub(super) struct Job(OwnedHandle);
 
@@ -59,6 +63,39 @@ impl Job {
         result != 0 && counts.ActiveProcesses == 0
     }
 
+    /// Returns the file names of the programs that the job's processes are running.
+    pub(super) fn programs(&self) -> io::Result<BTreeSet<String>> {
+        let all = snapshot(TH32CS_SNAPPROCESS)?;
+        let mut entry =
+            PROCESSENTRY32W { dwSize: size_of::<PROCESSENTRY32W>() as u32, ..Default::default() };
+        let mut found = BTreeSet::new();
+
+        // SAFETY: the handle is open, and `entry.dwSize` is set.
+        let mut is_filled = unsafe { Process32FirstW(all.as_raw_handle(), &raw mut entry) } != 0;
+        while is_filled {
+            if self.contains(entry.th32ProcessID) {
+                let name = entry.szExeFile.split(|unit| *unit == 0).next().unwrap_or_default();
+                found.insert(String::from_utf16_lossy(name));
+            }
+            // SAFETY: the handle is open, and `entry.dwSize` is set.
+            is_filled = unsafe { Process32NextW(all.as_raw_handle(), &raw mut entry) } != 0;
+        }
+        Ok(found)
+    }
+
+    fn contains(&self, id: u32) -> bool {
+        // SAFETY: the call returns a new handle or null.
+        let process = unsafe { owned(OpenProcess(PROCESS_QUERY_INFORMATION, 0, id)) };
+        let Ok(process) = process else { return false };
+
+        let mut is_in_job = 0;
+        // SAFETY: both handles are open.
+        unsafe {
+            IsProcessInJob(process.as_raw_handle(), self.0.as_raw_handle(), &raw mut is_in_job)
+        };
+        is_in_job != 0
+    }
+
     /// Kills all processes in the job, with `code` as their exit code.
     pub(super) fn kill(&self, code: u32) {
         // SAFETY: the handle is open.
@@ -68,11 +105,7 @@ impl Job {
 
 /// Lists a process's thread ids. The standard library doesn't expose a child's main thread.
 fn threads_of(process: u32) -> io::Result<Vec<u32>> {
-    // SAFETY: the call returns a new handle or `INVALID_HANDLE_VALUE`.
-    let all =
-        unsafe { HandleOrInvalid::from_raw_handle(CreateToolhelp32Snapshot(TH32CS_SNAPTHREAD, 0)) };
-    let all = OwnedHandle::try_from(all).map_err(|_| io::Error::last_os_error())?;
-
+    let all = snapshot(TH32CS_SNAPTHREAD)?;
     let mut entry =
         THREADENTRY32 { dwSize: size_of::<THREADENTRY32>() as u32, ..Default::default() };
     let mut found = Vec::new();
@@ -86,6 +119,13 @@ fn threads_of(process: u32) -> io::Result<Vec<u32>> {
         is_filled = unsafe { Thread32Next(all.as_raw_handle(), &raw mut entry) } != 0;
     }
     Ok(found)
+}
+
+/// Takes a snapshot of the machine's processes or threads.
+fn snapshot(kind: u32) -> io::Result<OwnedHandle> {
+    // SAFETY: the call returns a new handle or `INVALID_HANDLE_VALUE`.
+    let all = unsafe { HandleOrInvalid::from_raw_handle(CreateToolhelp32Snapshot(kind, 0)) };
+    all.try_into().map_err(|_| io::Error::last_os_error())
 }
 
 fn resume(id: u32) -> io::Result<()> {

@@ -73,9 +73,9 @@ impl Processes {
         self.status.is_some() && self.job.is_empty()
     }
 
-    /// Returns nothing, because the processes of a job object are only counted, not listed.
-    pub(crate) const fn programs(&self, _: Reach) -> BTreeSet<String> {
-        BTreeSet::new()
+    /// Returns the programs of the command and its descendants, or none if they can't be listed.
+    pub(crate) fn programs(&self, _: Reach) -> BTreeSet<String> {
+        self.job.programs().unwrap_or_default()
     }
 
     /// Kills the job object for SIGKILL. For any other termination signal, sends Ctrl-Break if the
