@@ -187,7 +187,14 @@ tests:
       - series: ticketing_faults{job="ticketing-single", instance="single0"}
         values: 0 1x6 0
     promql_expr_test:
-      - { expr: *firing, eval_time: 5m, exp_samples: [] }
+      - { expr: *firing, eval_time: 1m, exp_samples: [] }
+      - expr: *firing
+        eval_time: 2m
+        exp_samples:
+          - labels: '{alertname="TicketingFault", severity="warning", job="ticketing-b", instance="b0"}'
+            value: 1
+          - labels: '{alertname="TicketingFault", severity="warning", job="ticketing-single", instance="single0"}'
+            value: 1
       - expr: *firing
         eval_time: 6m
         exp_samples:
@@ -198,6 +205,16 @@ tests:
           - labels: '{alertname="TicketingFault", severity="warning", job="ticketing-single", instance="single0"}'
             value: 1
       - { expr: *firing, eval_time: 8m, exp_samples: [] }
+
+  - name: a rolling restart in which each node is down for 90 s is no fault
+    interval: 15s
+    input_series:
+      - series: ticketing_members{job="ticketing", instance="a2", state="missing"}
+        values: 0 1x5 0 0 1x5 0 stale _x5 0
+      - series: ticketing_faults{job="ticketing", instance="a2"}
+        values: 0 1x6 0 1x6 stale _x5 0
+    promql_expr_test:
+      - { expr: 'max_over_time(ALERTS{alertname="TicketingFault", alertstate="firing"}[10m])', eval_time: 6m, exp_samples: [] }
 
   - name: one node keeps an old rights file, and another cluster rotates its token
     interval: 1m

@@ -186,12 +186,13 @@ groups:
           summary: "{{ $labels.instance }} in {{ $labels.job }} has restarted more than 3 times in 15 minutes."
           runbook_url: https://ticketing.example/ticketing/blob/main/docs/src/runbooks.md#ticketingrestarting
 
-      # A missing node is a fault on all other nodes, and has its own alert.
+      # A missing node is a fault on all other nodes, and has its own alert. So a rolling restart doesn't fire this one.
+      # A mistake in a token file can end connections after two minutes, and the alert has to come first.
       - alert: TicketingFault
         expr: |
           ticketing_faults > 0
           unless ignoring (state) ticketing_members{state="missing"} > 0
-        for: 5m
+        for: 1m
         labels:
           severity: warning
         annotations:

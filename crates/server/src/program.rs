@@ -5,7 +5,6 @@ use crate::commands::{
     certificates, check, cluster, dev, drain, history, init, locks, release, status, step_down,
 };
 use crate::config::{self, ConfigError, EnvFiles, LogFormat, Reading, Settings};
-use crate::credentials::CredentialError;
 use crate::lifecycle::role::End;
 use crate::lifecycle::server::Server;
 use crate::lifecycle::start_error::StartError;
@@ -24,7 +23,7 @@ use crate::os::signals::{self, Signals};
 use crate::os::start_delay::report_delay;
 use crate::os::system::save_memory;
 use crate::raise_file_limit;
-use crate::storage::directory::{Origin, StateError};
+use crate::storage::directory::Origin;
 use clap::{CommandFactory, Parser, Subcommand};
 use std::backtrace::{Backtrace, BacktraceStatus};
 use std::path::PathBuf;
@@ -215,14 +214,8 @@ fn run(
 
     let code = start(settings, servers).unwrap_or_else(|error| {
         log.fatal(&error.to_string());
-        match error.downcast_ref() {
-            Some(
-                StartError::Config(_)
-                | StartError::Credentials(CredentialError::TokensRefused(_))
-                | StartError::State(StateError::SlotCount { .. }),
-            ) => ExitCode::from(EXIT_SETTINGS),
-            _ => ExitCode::FAILURE,
-        }
+        let is_final = error.downcast_ref().is_some_and(StartError::needs_other_settings);
+        if is_final { ExitCode::from(EXIT_SETTINGS) } else { ExitCode::FAILURE }
     });
 
     log.flush(LOG_FLUSH_TIME_MAX);

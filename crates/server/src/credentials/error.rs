@@ -1,5 +1,6 @@
 //! Why a token or a certificate cannot be used.
 
+use super::fault::Fault;
 use std::fmt;
 use std::path::{Path, PathBuf};
 use ticketing_auth::visible_path;
@@ -11,13 +12,9 @@ pub enum CredentialError {
     /// A certificate or its key can't be used.
     #[error(transparent)]
     Tls(#[from] TlsError),
-    /// A token file or the rights file is missing, unreadable or blank. That may only last until a
-    /// disk is mounted or a secret is delivered.
-    #[error("{0}")]
-    TokensIncomplete(String),
-    /// A token, or the content of a token file or the rights file, is refused.
-    #[error("{0}")]
-    TokensRefused(String),
+    /// A token, a token file or the rights file can't be used.
+    #[error(transparent)]
+    Tokens(Fault),
 }
 
 /// The TLS files cannot be used.

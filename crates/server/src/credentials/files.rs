@@ -1,6 +1,7 @@
 //! All the token, rights and certificate files that the server is using. A changed certificate is
 //! detected by content, because a mounted secret may change without a new modification time.
 
+use super::fault::Fault;
 use super::loaded::{Loaded, Occasion, ReadFile};
 use super::token_watch::TokenWatch;
 use super::tokens::Tokens;
@@ -62,14 +63,9 @@ impl Files {
         self.tokens.peer_tokens.clone()
     }
 
-    /// What is wrong with the tokens and the rights. Any of these prevents a start.
-    pub(crate) fn token_faults(&self) -> &[String] {
+    /// What is wrong with the tokens and the rights, with the mistakes first.
+    pub(crate) fn token_faults(&self) -> &[Fault] {
         &self.tokens.in_force.faults
-    }
-
-    /// Whether each of [`Self::token_faults`] is about a missing, unreadable or blank file.
-    pub(super) const fn only_lacks_tokens(&self) -> bool {
-        self.tokens.in_force.faults.len() <= self.tokens.in_force.blank_fault_count
     }
 
     pub(crate) fn is_empty(&self) -> bool {
@@ -115,7 +111,7 @@ impl Files {
     pub(crate) fn faults(&mut self, now_unix_seconds: u64) -> Vec<String> {
         let certificates =
             self.watched.iter_mut().flat_map(|it| it.condition().faults(now_unix_seconds));
-        self.tokens.in_force.faults.iter().cloned().chain(certificates).collect()
+        self.tokens.in_force.faults.iter().map(Fault::to_string).chain(certificates).collect()
     }
 
     /// Warnings about likely mistakes in the files.

@@ -6,6 +6,7 @@ mod client_tls;
 pub(crate) mod comparison;
 mod deletions;
 mod error;
+mod fault;
 mod files;
 mod identity;
 mod loaded;

@@ -16,10 +16,7 @@ impl ClientCredentials {
     /// If any token or file can't be used. The message says what to do.
     pub(crate) fn read(settings: &Settings, files: &mut Files) -> Result<Self, CredentialError> {
         if let Some(fault) = files.token_faults().first() {
-            return Err(match files.only_lacks_tokens() {
-                true => CredentialError::TokensIncomplete(fault.clone()),
-                false => CredentialError::TokensRefused(fault.clone()),
-            });
+            return Err(CredentialError::Tokens(fault.clone()));
         }
         Ok(Self::new(files.tokens(), client_tls(settings, files)?))
     }

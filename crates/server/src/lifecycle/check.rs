@@ -156,7 +156,7 @@ impl Findings {
 
     fn check_credentials(&mut self, settings: &Settings) {
         let mut files = Files::new(settings);
-        self.faults.extend_from_slice(files.token_faults());
+        self.faults.extend(files.token_faults().iter().map(ToString::to_string));
         self.check(client_tls(settings, &mut files));
         self.check(peer_tls(settings, &mut files));
 

@@ -44,3 +44,14 @@ pub enum StartError {
     #[error("cannot start a thread: {0}; raise the process limit")]
     Thread(io::Error),
 }
+
+impl StartError {
+    /// Whether every further start will fail too, until someone edits the settings or their files.
+    pub(crate) fn needs_other_settings(&self) -> bool {
+        match self {
+            Self::Config(_) | Self::State(StateError::SlotCount { .. }) => true,
+            Self::Credentials(CredentialError::Tokens(fault)) => fault.is_mistake(),
+            _ => false,
+        }
+    }
+}

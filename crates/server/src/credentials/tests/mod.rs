@@ -4,8 +4,10 @@ mod applications;
 mod connections;
 mod model;
 mod operators;
+mod slips;
 mod token_files;
 
+use super::fault::Fault;
 use super::loaded::Occasion;
 use super::tokens::Tokens;
 use super::{Files, OperatorLogin};
@@ -58,7 +60,7 @@ impl Rig {
         let files = Files::new(&self.settings);
         match files.token_faults() {
             [] => self.files = files,
-            faults => return Err(faults.join("\n")),
+            faults => return Err(joined(faults)),
         }
         Ok(())
     }
@@ -107,8 +109,12 @@ impl Rig {
     }
 
     fn faults(&self) -> String {
-        self.files.token_faults().join("\n")
+        joined(self.files.token_faults())
     }
+}
+
+fn joined(faults: &[Fault]) -> String {
+    Vec::from_iter(faults.iter().map(|fault| &*fault.text)).join("\n")
 }
 
 fn prove(token: &str) -> [u8; PROOF_SIZE_BYTES] {

@@ -1,0 +1,53 @@
+//! Why a token file or the rights file can't be used, and what that means for a start or a reload.
+
+use ticketing_auth::{decode, trimmed_lines};
+
+/// The bytes of a file, or why it can't be read.
+pub(super) type Content = Result<Vec<u8>, String>;
+
+/// Something that is wrong with the tokens or the rights. Any fault prevents a start.
+#[derive(Clone, Debug, PartialEq, thiserror::Error)]
+#[error("{text}")]
+pub struct Fault {
+    pub(super) kind: FaultKind,
+    pub(super) text: String,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum FaultKind {
+    /// The file has a line that is refused, or a variable has a token that is.
+    Mistake,
+    OnlyComments,
+    Empty,
+    /// The file is missing or can't be read.
+    Unreadable,
+}
+
+impl Fault {
+    pub(super) const fn mistake(text: String) -> Self {
+        Self { kind: FaultKind::Mistake, text }
+    }
+
+    /// Whether only an edit can help. The other faults may just last until a disk is mounted or a
+    /// secret is delivered.
+    pub(crate) fn is_mistake(&self) -> bool {
+        self.kind == FaultKind::Mistake
+    }
+}
+
+impl FaultKind {
+    /// The kind of fault of a file that can't be used.
+    pub(super) fn of(content: &Content) -> Self {
+        let Ok(bytes) = content else { return Self::Unreadable };
+        let Ok(text) = decode(bytes) else { return Self::Mistake };
+
+        let lines = || trimmed_lines(&text).filter(|line| !line.is_empty());
+        if lines().next().is_none() {
+            Self::Empty
+        } else if lines().all(|line| line.starts_with('#')) {
+            Self::OnlyComments
+        } else {
+            Self::Mistake
+        }
+    }
+}
