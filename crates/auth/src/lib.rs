@@ -58,6 +58,6 @@ pub use token_list::{TokenForms, TokenList};
 pub use trust::{Overreach, Trust};
 pub use unfilled::{has_placeholder, is_unfilled_token};
 pub use url::{is_url, without_url_tokens};
-pub use visible::{excerpt, path_warning, token_path_warning, visible, visible_path};
+pub use visible::{excerpt, path_warning, stray_word, token_path_warning, visible, visible_path};
 #[cfg(feature = "certificates")]
 pub use x509::{CertificateFields, Presenter};

@@ -3,7 +3,7 @@
 use crate::args::Arguments;
 use clap::error::{ContextKind, ContextValue, ErrorKind};
 use clap::{Command, CommandFactory};
-use ticketing_auth::excerpt;
+use ticketing_auth::{excerpt, stray_word};
 
 /// Commands of `ticketing-server` that people try with this program.
 const SERVER_COMMANDS: [&str; 9] =
@@ -76,6 +76,8 @@ pub(crate) fn explain(mut error: clap::Error) -> String {
         );
     }
     // clap quotes invalid values verbatim, so escape and shorten them.
+    let is_stray =
+        matches!(error.kind(), ErrorKind::InvalidSubcommand | ErrorKind::UnknownArgument);
     for kind in [ContextKind::InvalidArg, ContextKind::InvalidSubcommand, ContextKind::InvalidValue]
     {
         if let Some(ContextValue::String(text)) = error.get(kind) {
@@ -90,6 +92,7 @@ pub(crate) fn explain(mut error: clap::Error) -> String {
                     );
                     shown
                 }
+                None if is_stray => stray_word(text),
                 None => excerpt(text),
             };
             error.insert(kind, ContextValue::String(shown));

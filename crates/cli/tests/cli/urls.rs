@@ -306,3 +306,14 @@ async fn a_token_on_the_command_line_is_not_steered_into_a_path() {
     assert!(shown.contains("set TICKETING_TOKEN,"), "{shown}");
     assert!(!shown.contains("similar") && !shown.contains("s3cr3t"), "{shown}");
 }
+
+#[tokio::test]
+async fn a_usage_error_repeats_no_word_that_could_be_a_token() {
+    let second = "the-second-token-of-the-file";
+    for arguments in
+        [&["ping", "--token-file", "the-first-token-of-the-file", second][..], &[second]]
+    {
+        let output = output(without_variables(arguments)).await;
+        assert!(code(&output) == 64 && !stderr(&output).contains(second), "{output:?}");
+    }
+}

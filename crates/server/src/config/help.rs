@@ -1,6 +1,7 @@
 //! Chooses the settings that each subcommand's help shows. This does not affect parsing.
 
 use super::env_syntax::contains_setting;
+use super::secret::may_be_secret;
 use clap::Command;
 use std::ffi::OsString;
 use std::path::Path;
@@ -54,11 +55,11 @@ fn meaning_for_commands(long: &str) -> Option<&'static str> {
 }
 
 /// Hides a variable's value from the help if it was mistakenly set to a URL or a private key, or if
-/// it has swallowed another setting, which may be a token. The path of a token file is only shown
-/// if that file exists.
+/// it has swallowed another setting, which may be a token. The path of a file with secrets is only
+/// shown if that file exists.
 pub(super) fn hide_secrets(command: Command) -> Command {
     command.mut_args(|arg| {
-        let is_token_file = arg.get_long().is_some_and(|long| long.ends_with("token-file"));
+        let variable = arg.get_env().unwrap_or_default().to_string_lossy();
         let is_secret = arg.get_env().and_then(std::env::var_os).is_some_and(|value| {
             // Search the whole value, because a URL may be a later item in a list.
             let text = value.to_string_lossy();
@@ -66,7 +67,7 @@ pub(super) fn hide_secrets(command: Command) -> Command {
             text.contains("://")
                 || contains_setting(&text)
                 || is_misplaced_secret(path)
-                || is_token_file && !path.exists()
+                || may_be_secret(&variable, path)
         });
         if is_secret { arg.hide_env_values(true) } else { arg }
     })

@@ -13,6 +13,19 @@ pub(super) const STATE_DIR: &str = "TICKETING_STATE_DIR";
 /// Returns an error message if the `value` of the variable `name`, as it was written, or the
 /// comment after it has swallowed one of the server's settings.
 pub(super) fn fault(name: &str, value: &str) -> Option<String> {
+    // Only a systemd unit has such lines. In an env file, they set a variable of this name.
+    if name == "Environment"
+        && let (assignments, _) = split_comment(value)
+        && let Some(setting) = find_setting(assignments, |_| true)
+    {
+        return Some(format!(
+            "{setting} is not set by this line, because `Environment=` only works in a systemd \
+             unit; leave out `Environment=` and the quotes around the setting, and put each \
+             setting on its own line{}",
+            precaution(assignments.contains(STATE_DIR))
+        ));
+    }
+
     let plain = without_quoted(value);
     let (value, comment) = split_comment(&plain);
     let Some(setting) = find_setting(value, |_| true) else { return fault_in_comment(comment) };

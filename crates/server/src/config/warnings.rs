@@ -3,6 +3,7 @@
 use super::Settings;
 use super::env_syntax::contains_assignment;
 use super::joined::leave_state_dir;
+use super::secret::may_be_secret;
 use ticketing_auth::{TokenList, path_warning, token_path_warning, without_url_tokens};
 
 /// How to correct a mistake in the state directory's path.
@@ -33,7 +34,7 @@ impl Settings {
                 "TICKETING_STATE_DIR" => &state_dir_remedy(),
                 _ => "set it to the exact path",
             };
-            let warn = if name.ends_with("TOKEN_FILE") { token_path_warning } else { path_warning };
+            let warn = if may_be_secret(name, path) { token_path_warning } else { path_warning };
             let Some(warning) = warn(path) else { continue };
             warnings.push(format!("{}: {warning}; {remedy}", self.place(name)));
         }
@@ -89,7 +90,9 @@ mod tests {
         assert_eq!(warnings.len(), paths.len());
         for variable in paths.iter().filter_map(|arg| arg.get_env()) {
             let name = variable.to_string_lossy();
-            let shown = if name.ends_with("TOKEN_FILE") { "" } else { r" /odd\r" };
+            let is_secret =
+                ["TOKEN_FILE", "RIGHTS_FILE", "KEY"].iter().any(|it| name.ends_with(it));
+            let shown = if is_secret { "" } else { r" /odd\r" };
             let start = format!("{name}: the path{shown} has invisible");
             assert!(warnings.iter().any(|warning| warning.starts_with(&start)), "{start}");
         }

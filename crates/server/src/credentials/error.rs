@@ -1,9 +1,9 @@
 //! Why a token or a certificate cannot be used.
 
 use super::fault::Fault;
+use crate::config::name_file;
 use std::fmt;
 use std::path::{Path, PathBuf};
-use ticketing_auth::visible_path;
 
 /// A token or a certificate that cannot be used.
 #[derive(Debug, thiserror::Error)]
@@ -19,7 +19,7 @@ pub enum CredentialError {
 
 /// The TLS files cannot be used.
 #[derive(Debug, thiserror::Error)]
-#[error("{setting}: {}: {reason}; {remedy}", visible_path(path))]
+#[error("{}: {reason}; {remedy}", name_file(setting, path))]
 pub struct TlsError {
     setting: &'static str,
     path: PathBuf,

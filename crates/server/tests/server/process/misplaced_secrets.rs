@@ -107,10 +107,41 @@ fn no_setting_shows_a_secret_that_was_given_as_its_path() {
         }
     }
 
-    for (_, name) in settings {
+    for (long, name) in settings {
         let output = node.run(&[], &[(name, "secrets/mistyped")]);
-        assert!(output.contains("secrets/mistyped") && !output.contains(HIDDEN), "{output}");
+        let has_secrets = long.ends_with("key") || long == "rights-file";
+        assert_eq!(output.contains("secrets/mistyped"), !has_secrets, "{output}");
+        assert!(output.contains(name) && !output.contains(HIDDEN), "{output}");
     }
+}
+
+#[test]
+fn the_text_of_a_rights_file_or_a_key_without_its_pem_lines_is_never_shown() {
+    let node = Node::new(&["--tls"]);
+    let text = format!("application shop\ntoken {TOKEN}\nprefix shop/\n");
+    for name in ["TICKETING_RIGHTS_FILE", "TICKETING_TLS_KEY", "TICKETING_PEER_TLS_KEY"] {
+        for command in [&[][..], &["check"], &["--help"]] {
+            let output = node.run(command, &[(name, &text)]);
+            assert!(output.contains(name) && !leaks(&output, TOKEN), "{output}");
+        }
+    }
+}
+
+#[test]
+fn a_usage_error_repeats_no_word_that_could_be_a_token() {
+    let node = Node::new(&[]);
+    for arguments in [
+        &["--token", "the-first-token-of-the-file", TOKEN][..],
+        &["check", "--token", "the-first-token-of-the-file", TOKEN],
+        &["status", &format!("--{TOKEN}")],
+        &["release", "seat", "--token", TOKEN],
+    ] {
+        let output = node.run(arguments, &[]);
+        assert!(output.contains("long enough to be a token") && !leaks(&output, TOKEN), "{output}");
+    }
+
+    let output = node.run(&["--max-waiters-per-kye=1"], &[]);
+    assert!(output.contains("'--max-waiters-per-kye'"), "{output}");
 }
 
 #[test]
