@@ -15,7 +15,7 @@ const DEFAULT_NAME: &str = "5225";
 /// The default socket path for a server with these settings. `None` if its first listen address has
 /// port 0, or the platform has no admin sockets.
 pub(crate) fn default_path(settings: &Settings) -> Option<PathBuf> {
-    let name = default_place::name_of(settings).filter(|_| REFUSAL.is_none())?;
+    let name = default_place::name_of(settings.listen.first()?).filter(|_| REFUSAL.is_none())?;
     Some(default_place::file(&name))
 }
 

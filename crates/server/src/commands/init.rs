@@ -45,7 +45,7 @@ pub(crate) fn run(arguments: &Arguments, settings: &Settings) -> Result<ExitCode
     let facts = facts.map_err(|error| error.located(&path))?;
 
     // A record from before the directory became a node's stays, because a start deals with both.
-    let keeps_record = facts.own.is_some() && !arguments.wait;
+    let keeps_record = (facts.record.is_some() || facts.has_marker) && !arguments.wait;
     if keeps_record && facts.cluster.is_none() {
         return Err(has_record(shown).into());
     }

@@ -4,7 +4,7 @@ use super::engine_settings::random;
 use super::role::{End, Role};
 use super::single::report_active;
 use super::start_error::StartError;
-use super::survey;
+use super::{default_record, survey};
 use crate::admin::server::Admin;
 use crate::admin::server::remote::{self, Operators};
 use crate::clock::Clock;
@@ -108,6 +108,7 @@ impl Server {
         };
         let (shared, role) =
             Role::build(settings, &choice, &mut files, ports, clock).map_err(locate)?;
+        default_record::outdate(settings, &choice);
         let start_logger = |keys| random().map(|run| GrantLogger::start(&shared, keys, run));
         let grants = settings.log_grants.as_ref().map(start_logger).transpose()?;
         let (mode, fingerprint) = role.identity();

@@ -37,12 +37,13 @@ impl StateChoice {
         // Only a server on loopback may use the default directory. A reboot can remove that
         // directory, but it also ends all of that server's clients.
         let has_default = can_store && !is_open && settings.cluster_id.is_none();
-        let default_name = default_place::name_of(settings).filter(|_| has_default);
-        let on_missing = match (settings.on_missing_state, default_name) {
+        let address = settings.listen.first().filter(|_| has_default);
+        let default = address.and_then(default_place::state_directory);
+        let on_missing = match (settings.on_missing_state, default) {
             (Some(chosen), _) => chosen,
             (None, _) if directory.is_some() => OnMissingState::Refuse,
-            (None, Some(name)) => {
-                directory = Some(default_place::file(&format!("{name}.state")));
+            (None, Some(default)) => {
+                directory = Some(default);
                 origin = Origin::Default;
                 OnMissingState::Grant
             }

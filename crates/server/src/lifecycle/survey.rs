@@ -6,14 +6,11 @@ use crate::clock::{unique_unix_millisecond, unix_milliseconds};
 use crate::config::{ClusterConfig, Settings};
 use crate::network::transport::listener;
 use crate::storage::directory::StateError;
-use crate::storage::durable::{check_log_version, without_log};
+use crate::storage::durable::{Logged, check_log_version};
 use crate::storage::foreign::{ForeignLocks, logged_token, was_member};
 use crate::storage::grant_file::GrantFile;
 use crate::storage::node_files::Names;
-use crate::storage::single::{Predecessor, RunEnd, StateDir, read_record};
-use std::path::Path;
-use ticketing_engine::cluster::log::old_leases::lease_seconds_for;
-use ticketing_lock_core::limits::LEASE_SECONDS_MAX;
+use crate::storage::single::{StateDir, read_record};
 use ticketing_lock_core::{Instant, Loader};
 
 /// What to do with the locks that the last single server has saved.
@@ -41,47 +38,25 @@ pub(crate) fn of_single(
     choice: &StateChoice,
     locks: SavedLocks,
 ) -> Result<single::Facts, StateError> {
-    let mut own = None;
-    let mut cluster = None;
-    if let Some(path) = &choice.directory {
-        cluster = ForeignLocks::of_later_clusters(path);
-        own = own_record(path, locks, cluster.is_some())?;
-        if choice.is_durable {
-            check_log_version(path)?;
-        }
-    }
-
-    let unix_milliseconds = unique_unix_millisecond();
-    Ok(single::Facts { choice: choice.clone(), own, cluster, unix_milliseconds })
-}
-
-/// Reads the last single server's record. Its log `is_outdated` if a cluster came after it.
-fn own_record(
-    path: &Path,
-    locks: SavedLocks,
-    is_outdated: bool,
-) -> Result<Option<Predecessor>, StateError> {
-    let is_discarded = matches!(locks, SavedLocks::Discard);
+    let path = choice.directory.as_deref();
+    let discards_locks = matches!(locks, SavedLocks::Discard);
     let loader = match locks {
         SavedLocks::Load { hash_seed, now } => Some(Loader::new(hash_seed, now)),
         SavedLocks::Skip | SavedLocks::Discard => None,
     };
-    let own = read_record(path, loader)?;
 
-    let token = own.as_ref().map_or(0, |run| run.persisted.token_ceiling);
-    let is_in_log = own.as_ref().is_some_and(|run| run.end == RunEnd::InLog);
-    // Without a valid `state` file, a log may be outdated too.
-    if is_in_log && is_discarded || token == 0 && Names::single(path).has_marker() {
-        return without_log(path, token).map(Some);
-    }
-    if is_in_log && is_outdated {
-        // Only a new log can begin with the cluster's tokens, or wait for its leases.
-        let logged = ForeignLocks::of_single_server(path).map(|it| lease_seconds_for(it.time_left));
-        let mut run = Predecessor::crashed(logged.unwrap_or(u8::MAX).min(LEASE_SECONDS_MAX));
-        run.persisted.token_ceiling = without_log(path, token)?.persisted.token_ceiling;
-        return Ok(Some(run));
-    }
-    Ok(if is_discarded { Some(Predecessor::without_locks(token)) } else { own })
+    let mut facts = single::Facts {
+        choice: choice.clone(),
+        cluster: path.and_then(ForeignLocks::of_later_clusters),
+        record: path.map_or(Ok(None), |path| read_record(path, loader))?,
+        has_marker: path.is_some_and(|path| Names::single(path).has_marker()),
+        log: None,
+        discards_locks,
+        unix_milliseconds: unique_unix_millisecond(),
+    };
+    facts.log = path.filter(|_| facts.needs_log()).map(Logged::read).transpose()?;
+    path.filter(|_| choice.is_durable).map_or(Ok(()), check_log_version)?;
+    Ok(facts)
 }
 
 /// # Errors

@@ -2,13 +2,12 @@
 //! only the current user can open. It has the admin socket, a single server's default state
 //! directory, and the file by which a node remembers that its cluster has granted locks.
 
-use crate::config::Settings;
 use crate::os::admin_socket::{is_private, user_id};
 use crate::os::private_files;
 use crate::os::system::check_writable;
 use std::fs;
 use std::io::{self, ErrorKind};
-use std::net::Ipv4Addr;
+use std::net::{Ipv4Addr, SocketAddr};
 use std::path::{Path, PathBuf};
 
 /// The path of the file `name` in the default place.
@@ -23,15 +22,20 @@ fn temporary_directory() -> PathBuf {
     if directory.as_os_str().is_empty() { "/tmp".into() } else { directory }
 }
 
-/// The name under which a server with these settings keeps its files in the default place. `None`
-/// if its first listen address has port 0.
-pub(crate) fn name_of(settings: &Settings) -> Option<String> {
-    let address = settings.listen.first().filter(|address| address.port() != 0)?;
+/// The name under which a server that listens on `address` first keeps its files in the default
+/// place. `None` for port 0.
+pub(crate) fn name_of(address: &SocketAddr) -> Option<String> {
     // Two servers normally can't listen on 127.0.0.1 and 0.0.0.0 with the same port. The port alone
     // is therefore enough, and commands needn't know which of the two addresses is in use.
     let is_usual =
         [Ipv4Addr::LOCALHOST, Ipv4Addr::UNSPECIFIED].iter().any(|ip| address.ip() == *ip);
-    Some(if is_usual { address.port().to_string() } else { address.to_string() })
+    let name = if is_usual { address.port().to_string() } else { address.to_string() };
+    (address.port() != 0).then_some(name)
+}
+
+/// The default state directory of a server that listens on `address` first.
+pub(crate) fn state_directory(address: &SocketAddr) -> Option<PathBuf> {
+    Some(file(&format!("{}.state", name_of(address)?)))
 }
 
 /// Creates the parent directory of `path`, unless it exists.

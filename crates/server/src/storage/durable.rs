@@ -6,13 +6,13 @@
 //! log, the next start finds either a complete log or the files of a non-durable server.
 
 use super::directory::StateError;
+use super::foreign::logged_leases;
 use super::node_files::{Names, NodeFiles};
-use super::single::{Predecessor, StateDir};
-use crate::limits::TOKEN_LIMIT;
+use super::single::StateDir;
 use std::io;
 use std::path::Path;
+use std::time::Duration;
 use ticketing_engine::cluster::disk::{FileId, Files, OpenError, newest_token};
-use ticketing_engine::limits::LOST_LOG_TOKEN_COUNT;
 
 #[derive(Debug)]
 pub(crate) struct DurableFiles {
@@ -41,17 +41,25 @@ impl DurableFiles {
     }
 }
 
-/// Describes a previous run whose log is unusable: its locks are unknown, and its token ceiling is
-/// set well above the newest readable token. The ceiling is 0 if no token is known. `token_floor`
-/// comes from the `state` file, or is 0.
-pub(crate) fn without_log(directory: &Path, token_floor: u64) -> Result<Predecessor, StateError> {
-    let files = NodeFiles::unlocked(Names::single(directory)).map_err(OpenError::Io);
-    let newest = files.and_then(|mut files| newest_token(&mut files));
-    let token_ceiling = match newest.map_err(|error| explain(directory, error))?.max(token_floor) {
-        0 => 0,
-        newest => newest.saturating_add(LOST_LOG_TOKEN_COUNT).min(TOKEN_LIMIT - 1),
-    };
-    Ok(Predecessor::without_locks(token_ceiling))
+/// What the log of a durable server says.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Logged {
+    /// The newest token that can be read, even in a damaged log, or 0.
+    pub(crate) token: u64,
+    /// How long the leases may still run. `None` if the log is missing or damaged.
+    pub(crate) time_left: Option<Duration>,
+}
+
+impl Logged {
+    /// # Errors
+    /// If a file can't be read, or was written by a newer version.
+    pub(crate) fn read(directory: &Path) -> Result<Self, StateError> {
+        let names = Names::single(directory);
+        let files = NodeFiles::unlocked(names.clone()).map_err(OpenError::Io);
+        let token = files.and_then(|mut files| newest_token(&mut files));
+        let token = token.map_err(|error| explain(directory, error))?;
+        Ok(Self { token, time_left: logged_leases(&names).filter(|_| names.has_marker()) })
+    }
 }
 
 /// Converts `error` into a [`StateError`] with the file's path and advice for a single server.

@@ -87,9 +87,7 @@ impl ForeignLocks {
     }
 
     fn in_log(names: &Names, token: u64) -> Self {
-        let time_left = NodeFiles::unlocked(names.clone()).map_or(LONGEST_LEASE, |mut files| {
-            logged_lease_time_left(&mut files, HASH_SEED, &memory::left_for_saved_locks_bytes)
-        });
+        let time_left = logged_leases(names).unwrap_or(LONGEST_LEASE);
         Self { file: names.marker(), time_left, token }
     }
 
@@ -104,6 +102,12 @@ impl ForeignLocks {
             )
         })
     }
+}
+
+/// How long the leases in a log may still run. `None` if its locks can't be read.
+pub(super) fn logged_leases(names: &Names) -> Option<Duration> {
+    let mut files = NodeFiles::unlocked(names.clone()).ok()?;
+    logged_lease_time_left(&mut files, HASH_SEED, &memory::left_for_saved_locks_bytes)
 }
 
 /// Whether the directory may have belonged to a member of this cluster.

@@ -10,8 +10,7 @@ use super::recovery::{Recovered, Recovery};
 use crate::cluster::log::replica::Replica;
 use crate::peer::version::Version;
 use std::time::Duration;
-use ticketing_lock_core::limits::LEASE_SECONDS_MAX;
-use ticketing_lock_core::{Instant, LockTable, TableLimits, lease_time};
+use ticketing_lock_core::{Instant, LockTable, TableLimits};
 use ticketing_raft_log::{Applied, Entry, Payload};
 
 /// Placeholder limits for an empty table. Loading a snapshot replaces them.
@@ -45,20 +44,20 @@ const fn is_unused(content: &Content) -> bool {
     }
 }
 
-/// How long the leases recorded in these files may still run. If a former member's locks are
-/// missing or unreadable, this assumes the longest possible lease.
+/// How long the leases recorded in these files may still run. `None` if a former member's locks are
+/// missing or unreadable.
 pub fn logged_lease_time_left(
     files: &mut impl Files,
     hash_seed: [u8; 16],
     memory_left: &dyn Fn() -> usize,
-) -> Duration {
+) -> Option<Duration> {
     let mut replica = Replica::new(hash_seed, NO_LOCKS);
-    let end = match Content::read(files, memory_left()) {
-        Ok(content) if is_unused(&content) => return Duration::ZERO,
-        Ok(content) => restore(content, files, &mut replica, memory_left),
-        Err(_) => None,
-    };
-    end.map_or(lease_time(LEASE_SECONDS_MAX), |end| lease_time_left(replica.table(), end))
+    let content = Content::read(files, memory_left()).ok()?;
+    if is_unused(&content) {
+        return Some(Duration::ZERO);
+    }
+    let end = restore(content, files, &mut replica, memory_left)?;
+    Some(lease_time_left(replica.table(), end))
 }
 
 /// Rebuilds the locks in `replica`, and returns the time of the last record. Entries beyond the

@@ -424,25 +424,26 @@ fn another_identity_learns_how_long_the_leases_may_run_and_changes_nothing() {
         assert_eq!(contents(&files), before);
         left
     };
-    assert_eq!(left(written(&[]).0), Duration::ZERO);
-    assert_eq!(left(written(&sample()[..2]).0), Duration::ZERO);
+    assert_eq!(left(written(&[]).0), Some(Duration::ZERO));
+    assert_eq!(left(written(&sample()[..2]).0), Some(Duration::ZERO));
     let mut idle = record(RECORD_COUNT + 2);
     (idle.write.entries, idle.write.commit) = (Vec::new(), RECORD_COUNT + 1);
     let (files, mut store) = written(&sample());
     append(&mut store, idle).expect("the disk works");
-    assert_eq!(left(files), lease_time(8) - Duration::from_secs(2));
+    assert_eq!(left(files), Some(lease_time(8) - Duration::from_secs(2)));
 
     let mut uncommitted = record(1);
     uncommitted.write.commit -= 1;
     let (files, mut store) = written(&sample()[..2]);
     append(&mut store, uncommitted).expect("the disk works");
-    assert_eq!(left(files), lease_time(8));
+    assert_eq!(left(files), Some(lease_time(8)));
 
-    assert!((Duration::from_secs(1)..lease_time(250)).contains(&left(of_version_4("stopped"))));
+    let stopped = left(of_version_4("stopped")).expect("its locks are saved");
+    assert!((Duration::from_secs(1)..lease_time(250)).contains(&stopped));
     let mut permitted = written(&sample()[..2]).0;
     permit(&mut permitted, SETTINGS.slot, 1).expect("its own");
     for unknown in [of_version_4("crashed"), changed(LOG, Vec::clear), permitted] {
-        assert_eq!(left(unknown), lease_time(250));
+        assert_eq!(left(unknown), None);
     }
 }
 

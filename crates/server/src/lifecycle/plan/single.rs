@@ -10,13 +10,15 @@ use crate::lifecycle::state_choice::StateChoice;
 use crate::limits::{TOKEN_BLOCK_SIZE, TOKEN_LIMIT, TOKENS_PER_MILLISECOND, UNIX_MILLISECONDS_MIN};
 use crate::os::files::STATE_DIRECTORY_REFUSAL;
 use crate::storage::directory::{IF_NOTHING_IS_HELD, Origin, StateError};
+use crate::storage::durable::Logged;
 use crate::storage::foreign::ForeignLocks;
 use crate::storage::single::{Predecessor, RunEnd};
 use std::path::Path;
 use std::time::Duration;
 use ticketing_engine::cluster::log::old_leases::lease_seconds_for;
-use ticketing_engine::limits::OLD_LEASES_WAIT_SECONDS;
+use ticketing_engine::limits::{LOST_LOG_TOKEN_COUNT, OLD_LEASES_WAIT_SECONDS};
 use ticketing_engine::requests::Persisted;
+use ticketing_lock_core::limits::LEASE_SECONDS_MAX;
 
 /// The warning for a server that other machines can reach, and that forgets its locks on purpose.
 const FORGETS_LOCKS: &str = "TICKETING_STATE_DIR: not set, so a restart forgets all locks, and a \
@@ -28,12 +30,58 @@ const FOR_TESTS: &str =
 /// Everything that a single server's start depends on.
 pub(crate) struct Facts {
     pub(crate) choice: StateChoice,
-    /// The record of the last single server in the directory.
-    pub(crate) own: Option<Predecessor>,
+    /// What the `state` and `locks` files say about the last single server in the directory.
+    pub(crate) record: Option<Predecessor>,
+    /// Whether the directory has the marker of a durable server's log.
+    pub(crate) has_marker: bool,
+    /// What that log says. Reading it takes time, so this is `None` unless [`Self::needs_log`].
+    pub(crate) log: Option<Logged>,
+    /// Whether the last run's locks can't be trusted, as after `init --wait`.
+    pub(crate) discards_locks: bool,
     /// What clusters have left in the directory since that record was written.
     pub(crate) cluster: Option<ForeignLocks>,
     /// The wall clock. It must not be in the future, and no earlier run may have used this value.
     pub(crate) unix_milliseconds: u64,
+}
+
+impl Facts {
+    /// Whether the plan depends on a log that the server won't resume. Only a new log can begin with
+    /// a later cluster's tokens, and wait for its leases.
+    pub(crate) fn needs_log(&self) -> bool {
+        let is_in_log = self.record.as_ref().is_some_and(|run| run.end == RunEnd::InLog);
+        is_in_log && (self.discards_locks || self.cluster.is_some())
+            || self.has_marker && self.recorded_token() == 0
+    }
+
+    /// 0 if the `state` file is missing or damaged.
+    fn recorded_token(&self) -> u64 {
+        self.record.as_ref().map_or(0, |run| run.persisted.token_ceiling)
+    }
+
+    /// What is known about the last single server. `None` if there is no sign of one.
+    fn take_last_run(&mut self) -> Option<Predecessor> {
+        let recorded = self.recorded_token();
+        let Some(Logged { token, time_left }) = self.log else {
+            let discarded = self.discards_locks.then(|| Predecessor::without_locks(recorded));
+            return discarded.or(self.record.take());
+        };
+
+        // Without a valid `state` file, the log may be outdated too.
+        let is_current = recorded > 0 && !self.discards_locks;
+        Some(match (time_left.filter(|_| is_current), token.max(recorded)) {
+            (Some(time_left), newest) => {
+                let mut run =
+                    Predecessor::crashed(lease_seconds_for(time_left).min(LEASE_SECONDS_MAX));
+                run.persisted.token_ceiling = newest;
+                run
+            }
+            (None, 0) => Predecessor::without_locks(0),
+            // Later tokens may be lost. The clock catches up with this margin during the wait.
+            (None, newest) => Predecessor::without_locks(
+                newest.saturating_add(LOST_LOG_TOKEN_COUNT).min(TOKEN_LIMIT - 1),
+            ),
+        })
+    }
 }
 
 #[derive(Debug)]
@@ -74,8 +122,9 @@ impl Plan {
 
 /// # Errors
 /// If the server must not start.
-pub(crate) fn decide(facts: Facts) -> Result<Plan, StartError> {
-    let Facts { choice, own, cluster, unix_milliseconds } = facts;
+pub(crate) fn decide(mut facts: Facts) -> Result<Plan, StartError> {
+    let own = facts.take_last_run();
+    let Facts { choice, cluster, unix_milliseconds, .. } = facts;
     let path = choice.directory.as_deref();
     let mut remarks = Vec::from_iter(choice.unusable.clone().map(Remark::Warning));
 

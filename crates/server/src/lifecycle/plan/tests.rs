@@ -7,6 +7,7 @@ use crate::lifecycle::start_error::StartError;
 use crate::lifecycle::state_choice::StateChoice;
 use crate::limits::{TOKEN_BLOCK_SIZE, TOKEN_LIMIT, TOKENS_PER_MILLISECOND, UNIX_MILLISECONDS_MIN};
 use crate::storage::directory::{Origin, StateError};
+use crate::storage::durable::Logged;
 use crate::storage::foreign::ForeignLocks;
 use crate::storage::single::{Predecessor, RunEnd};
 use clap::Parser;
@@ -80,6 +81,19 @@ fn record(source: &ForeignLocks, end: RunEnd) -> Predecessor {
     }
 }
 
+/// The facts that a survey finds in a directory with this `log`.
+fn facts(choice: &StateChoice, record: Option<Predecessor>, log: Option<Logged>) -> Facts {
+    Facts {
+        choice: choice.clone(),
+        record,
+        has_marker: log.is_some(),
+        log: None,
+        discards_locks: false,
+        cluster: None,
+        unix_milliseconds: UNIX_MILLISECONDS_MIN,
+    }
+}
+
 #[test]
 fn a_single_server_covers_the_leases_and_tokens_of_every_source() {
     for_all!(
@@ -99,11 +113,14 @@ fn a_single_server_covers_the_leases_and_tokens_of_every_source() {
                 && choice.on_missing == OnMissingState::Refuse;
 
             let facts = Facts {
-                choice: choice.clone(),
-                own: own.as_ref().map(|own| record(own, end)),
                 cluster: cluster.clone(),
                 unix_milliseconds: clock,
+                ..facts(&choice, own.as_ref().map(|own| record(own, end)), None)
             };
+            // The next test has these cases.
+            if facts.needs_log() {
+                continue;
+            }
             match decide(facts) {
                 Err(StartError::State(StateError::InLog(_))) => assert!(needs_log, "{case}"),
                 Err(StartError::State(_)) => assert!(refuses, "{case}"),
@@ -126,58 +143,115 @@ fn a_single_server_covers_the_leases_and_tokens_of_every_source() {
     );
 }
 
+/// A durable server has crashed. Its last token is that of the clock.
 #[test]
-fn a_node_waits_for_every_source_or_refuses() {
+fn a_log_that_is_not_resumed_is_covered_and_leaves_no_token_ahead_of_the_clock() {
+    let in_log = || Predecessor { end: RunEnd::InLog, ..Predecessor::without_locks(77) };
     for_all!(
-        // No directory, a new one, a former member's, and members with logs.
-        (has_directory, was_member, logged_token) in
-            [(false, false, None), (true, false, None), (true, true, None)]
-                .into_iter()
-                .chain(TOKENS[1..].iter().map(|token| (true, true, Some(*token)))),
-        single in sources().filter(|single| single.is_none() || has_directory),
-        cluster in sources().filter(|cluster| cluster.is_none() || has_directory),
-        may_bootstrap_again in [false, true],
-        has_granted in [false, true],
-        can_write in [false, true],
+        choice in [choice("--state-dir=state"), choice("--state-dir=state --durable=true")],
+        // The `state` file is intact, damaged or missing.
+        record in [|it| Some(it), |_| Some(Predecessor::without_locks(0)), |_| None],
+        lease in LEASE_SECONDS.map(lease_time),
+        is_damaged in [false, true],
+        discards_locks in [false, true],
+        cluster in sources().filter(|it| it.as_ref().is_none_or(|it| it.token <= CLOCK_TOKEN)),
+        {
+            let record: Option<Predecessor> = record(in_log());
+            let case = format!("{record:?} {lease:?} {is_damaged} {discards_locks} {cluster:?}");
+            let is_intact = record.as_ref().is_some_and(|run| run.end == RunEnd::InLog)
+                && !is_damaged && !discards_locks;
+            let log = match is_damaged {
+                true => Logged { token: CLOCK_TOKEN - TOKEN_BLOCK_SIZE, time_left: None },
+                false => Logged { token: CLOCK_TOKEN, time_left: Some(lease) },
+            };
+
+            let mut facts =
+                Facts { discards_locks, cluster: cluster.clone(), ..facts(&choice, record, Some(log)) };
+            facts.log = facts.needs_log().then_some(log);
+            let plan = match decide(facts) {
+                Ok(plan) if plan.previous.end != RunEnd::InLog => plan,
+                // The server resumes the log, or leaves it for a durable one.
+                Ok(_) | Err(StartError::State(StateError::InLog(_))) => {
+                    assert!(cluster.is_none() && !discards_locks, "{case}");
+                    continue;
+                }
+                Err(error) => panic!("{case}: {error}"),
+            };
+
+            let own = if is_intact { lease } else { LONGEST };
+            assert_eq!(plan.wait, cluster.map_or(own, |it| it.time_left.max(own)), "{case}");
+            assert!(plan.token_floor >= CLOCK_TOKEN, "{case}");
+            // Otherwise tokens would fall in the next new directory or cluster.
+            assert_eq!(plan.lead, Duration::ZERO, "{case}");
+        }
+    );
+}
+
+#[test]
+fn a_node_waits_for_every_lease_that_its_cluster_has_not_waited_for() {
+    for_all!(
+        // A new directory, a former member's, and members with logs.
+        (was_member, logged_token) in [(false, None), (true, None)]
+            .into_iter()
+            .chain(TOKENS[1..].iter().map(|token| (true, Some(*token)))),
+        single in sources(),
+        cluster in sources(),
         {
             let case = format!("{was_member} {logged_token:?}, {single:?}, {cluster:?}");
-            let planned = node::decide(node::Facts {
-                directory: has_directory.then(|| "state".into()),
+            let start = |was_member, logged_token| node::decide(node::Facts {
+                directory: Some("state".into()),
                 was_member,
                 logged_token,
                 single: single.clone(),
                 cluster: cluster.clone(),
-                may_bootstrap_again,
-                has_granted,
-                grant_file_error: (!can_write).then(|| "cannot create it".into()),
+                ..node::Facts::default()
             });
 
-            let misses_leases = single.as_ref().zip(logged_token).is_some_and(|(single, logged)| {
-                single.token >= logged && single.time_left > Duration::ZERO
-            });
-            assert_eq!(planned.is_err(), misses_leases, "{case}");
-            let Ok(plan) = planned else { continue };
+            // A member's cluster has waited for all that came before it. Its log would hide a
+            // single server that ran later, which a token that isn't smaller shows.
+            let ran_later = |it: &&ForeignLocks| logged_token.is_some_and(|own| own <= it.token);
+            let unknown = match was_member {
+                true => Vec::from_iter(single.iter().filter(ran_later)),
+                false => Vec::from_iter(single.iter().chain(&cluster)),
+            };
+            let leases = || unknown.iter().map(|source| source.time_left);
+            let Ok(plan) = start(was_member, logged_token) else {
+                assert!(was_member && leases().any(|it| !it.is_zero()), "no reason: {case}");
+                continue;
+            };
 
-            let sources = single.iter().chain(&cluster).filter(|_| !was_member);
-            let lease = sources.map(|source| source.time_left).max().unwrap_or_default();
-            assert_eq!(plan.foreign_time_left, lease, "{case}");
-            let is_blind = may_bootstrap_again && !has_directory && !can_write;
-            assert_eq!(plan.assumes_old_leases, has_granted || is_blind, "{case}");
-            assert_eq!(plan.warnings.is_empty(), lease.is_zero() && !is_blind, "{case}");
-            assert_eq!(plan.leaves_file, may_bootstrap_again, "{case}");
+            let wait = plan.foreign_time_left;
+            assert!(leases().all(|lease| lease <= wait), "a second holder: {case}");
+            assert!(wait.is_zero() || leases().any(|lease| lease == wait), "too long: {case}");
+            assert_eq!(wait.is_zero(), plan.warnings.is_empty(), "{case}");
 
-            // Otherwise the node's next start would take the same record for a newer one.
-            let token = single.as_ref().map(|single| single.token).filter(|token| *token > 0);
-            assert!(token < Some(plan.token_floor_min), "{case}");
+            // The node has recorded its token, and any token is above 0.
+            let restarted = start(true, Some(plan.token_floor_min.max(1)));
+            assert!(restarted.is_ok_and(|plan| plan.foreign_time_left.is_zero()), "{case}");
         }
     );
+}
+
+#[test]
+fn a_second_bootstrap_waits_for_the_grants_of_the_first() {
+    for can_write in [false, true] {
+        let start = |has_granted| {
+            let grant_file_error = (!can_write).then(|| "cannot create it".into());
+            let facts = node::Facts { may_bootstrap_again: true, ..node::Facts::default() };
+            node::decide(node::Facts { has_granted, grant_file_error, ..facts }).expect("no files")
+        };
+
+        let first = start(false);
+        assert_eq!([first.assumes_old_leases, !first.warnings.is_empty()], [!can_write; 2]);
+        assert!(start(first.leaves_file && can_write).assumes_old_leases);
+    }
 }
 
 /// The plan of a server that grants if it has no record.
 fn after(own: Option<Predecessor>, unix_milliseconds: u64) -> Result<Plan, StartError> {
     static CHOICE: LazyLock<StateChoice> =
         LazyLock::new(|| choice("--state-dir=state --on-missing-state=grant"));
-    decide(Facts { choice: CHOICE.clone(), own, cluster: None, unix_milliseconds })
+    decide(Facts { unix_milliseconds, ..facts(&CHOICE, own, None) })
 }
 
 fn crashed(token_ceiling: u64) -> Predecessor {

@@ -307,7 +307,8 @@ fn expect_refusal(set_up: &SetUp<'_>) {
     for command in [&["check"][..], &[], &[]] {
         let Ended { status, errors, .. } = set_up.run(command, &[]);
         assert_eq!(status.code(), Some(1), "{command:?}: {errors}");
-        assert_steps(&errors, &["are healthy, empty this directory", "majority", "begin-again"]);
+        let steps = ["after `init` or", "healthy, empty this directory", "majority", "begin-again"];
+        assert_steps(&errors, &steps);
     }
 }
 
@@ -376,4 +377,22 @@ fn a_single_server_continues_above_a_drained_cluster_that_came_after_it() {
         }
         assert!(single.start().take("k", 1) > ahead.last_token());
     }
+}
+
+#[test]
+fn tokens_still_grow_in_a_new_directory_after_a_killed_durable_server_and_a_cluster() {
+    let (used, new) = (home(), home());
+    let mut single = SetUp::new(&used, 1, true);
+    single.start().cluster.ready(0);
+    single.kill();
+
+    let mut cluster = SetUp::new(&used, 3, true);
+    cluster.start();
+    (0..3).for_each(|slot| drop(cluster.cluster.ready(slot)));
+    cluster.cluster.wait_for_acknowledgements();
+    cluster.stop();
+
+    let token = single.start().take("k", 1);
+    single.stop();
+    assert!(SetUp::new(&new, 1, true).start().take("k", 1) > token);
 }

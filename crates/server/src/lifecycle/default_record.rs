@@ -1,0 +1,54 @@
+//! Outdates the records that earlier servers on the same port have left in their default
+//! directories. A later start without settings would trust such a record, although it lacks this
+//! server's leases.
+
+use super::state_choice::StateChoice;
+use crate::config::{OnMissingState, Settings};
+use crate::storage::default_place;
+use crate::storage::directory::{Origin, check_state_dir};
+use crate::storage::foreign::ForeignLocks;
+use crate::storage::single::{Predecessor, RunEnd, StateDir, read_record};
+use std::error::Error;
+use std::fs;
+use std::net::{Ipv6Addr, SocketAddr};
+use std::path::Path;
+
+/// Must be called before the server's first grant. Nodes, and servers that are set up for tests,
+/// leave the records alone.
+pub(super) fn outdate(settings: &Settings, choice: &StateChoice) {
+    let is_for_tests = choice.directory.is_none() && choice.on_missing == OnMissingState::Grant;
+    if is_for_tests || settings.is_dev || settings.cluster_id.is_some() {
+        return;
+    }
+
+    let on_loopback = |address: &SocketAddr| match address.ip() == Ipv6Addr::UNSPECIFIED {
+        true => SocketAddr::new(Ipv6Addr::LOCALHOST.into(), address.port()),
+        false => *address,
+    };
+    let addresses = settings.listen.iter().map(on_loopback);
+    for path in addresses.filter_map(|address| default_place::state_directory(&address)) {
+        // A start can't use the directory either if that fails, or it is this server's own.
+        let _ = outdate_record(&path);
+    }
+}
+
+/// Removes a record without leases, so that the next start probes its port. That start must wait
+/// if the record has any, because saved leases don't age.
+fn outdate_record(path: &Path) -> Result<(), Box<dyn Error>> {
+    default_place::check(path)?;
+    check_state_dir(path)?;
+    if StateDir::is_new(path) {
+        return Ok(());
+    }
+
+    let state = StateDir::open(path, Origin::Default)?;
+    if read_record(path, None)?.is_some_and(|run| run.end == RunEnd::InLog) {
+        return Ok(());
+    }
+    match ForeignLocks::of_single_server(path) {
+        Some(left) if !left.time_left.is_zero() => {
+            Ok(state.begin(Predecessor::without_locks(left.token).persisted)?)
+        }
+        _ => Ok(fs::remove_dir_all(path)?),
+    }
+}
