@@ -15,6 +15,7 @@ const cluster = (role, lag_entries = 0) => {
   const nodes = ["leader", "follower"].map((role, slot) => ({ slot, role, lag_entries: 0 }));
   return { slot: 0, term: 3, leader_slot: 0, nodes: [...nodes, { slot: 2, role, lag_entries }] };
 };
+const FREE_KEY = line({ held_ms: null, lease_left_ms: null, client: undefined, blocker: { key: "leader", held_ms: 60_000 } });
 const MEMORY = { used_bytes: 95e6, limit_bytes: 1e9, left_for_locks_bytes: 8e8 };
 const EVENTS = Array(20).fill({ unix_ms: 1, kind: "expiry", count: 3, text: "leases expired" });
 
@@ -83,6 +84,11 @@ test("the waiters are shown with the number of locks", async () => {
   assert.match(await page.locator("#waiters").innerText(), /with 1 lock held/);
 });
 
+test("the row of a free key says what it is waiting for", async () => {
+  await answer({ longest_lines: [FREE_KEY] });
+  await shows(card(page, "Longest lines").getByRole("row", { name: "order-1" }), /a set that is waiting for “leader”.*free/s);
+});
+
 test("busy keys are among the events, in the order of time", async () => {
   const named = { unix_ms: 2, key: "<b>\u202e", holder: { name: "web 1" }, timeouts: 930, refusals: 0, waiters: 950 };
   const hidden = { unix_ms: 0, key: null, holder: null, timeouts: 0, refusals: 1, waiters: 2 };
@@ -118,6 +124,8 @@ for (const [name, changes, title, text] of [
     "A holder is blocking others",
     /order-1/,
   ],
+  ["a free key behind a standby's set", { ...STANDBYS, blocked_free_key: FREE_KEY }, "A holder is blocking others", /“leader”.* 1 min.*“order-1”/],
+  ["a free key behind a new holder", { blocked_free_key: { ...FREE_KEY, blocker: { key: "leader", held_ms: 9 } } }, "All is well"],
   ["a fresh certificate", { certificates: [certificate(8 * 86_400)] }, "All is well"],
   ["a restart", { ready: false, waiting_for: "the leases, 3.0 s", faults: ["full"] }, "Not ready", /the leases, 3.0 s.\nFull/],
   ["an outage", { ready: false, waiting_for: "x", longest_lines: [line({ held_ms: 10_000 })] }, "Not ready", /^Reason: x.$/],

@@ -27,6 +27,9 @@ pub(super) struct Search {
 pub(super) struct HotKeys {
     longest_lines: Vec<HotKey>,
     oldest_holders: Vec<HotKey>,
+    /// Of the free keys that callers other than standbys are waiting for, the one with the oldest
+    /// blocker. It may be in neither list.
+    blocked_free_key: Option<HotKey>,
     /// The total number of waiters in queues that contain only standbys, including unlisted queues.
     standbys: u64,
 }
@@ -41,6 +44,15 @@ struct HotKey {
     first_waiter: Option<ClientFields>,
     held_ms: Option<u64>,
     lease_left_ms: Option<u64>,
+    /// `None` unless the key is free.
+    blocker: Option<Blocker>,
+}
+
+/// The held key that a set is waiting for, while it keeps others from getting a free key.
+#[derive(Clone, Debug, Serialize)]
+struct Blocker {
+    key: Option<String>,
+    held_ms: u64,
 }
 
 impl Search {
@@ -86,7 +98,12 @@ impl HotKeys {
             scan.read(|table, clients, from, now| {
                 let visit = |state: KeyState<'_>| {
                     let describe = || HotKey::new(&state, table, clients, now);
-                    found.add_queue(&state, has_only_standbys(&state, table, now), describe);
+                    let are_standbys = has_only_standbys(&state, table, now);
+                    found.add_queue(&state, are_standbys, describe);
+                    if state.holder.is_none() && !are_standbys {
+                        let blocker = table.blocker_of(state.key, now);
+                        found.add_free_key(blocker.as_ref().and_then(held_ms), describe);
+                    }
                 };
                 table.visit_lines(from, ADMIN_STEP_COUNT_PER_TURN, now, visit)
             });
@@ -108,7 +125,7 @@ impl HotKeys {
         are_standbys: bool,
         describe: impl FnOnce() -> HotKey,
     ) {
-        if are_standbys {
+        if are_standbys && state.holder.is_some() {
             self.standbys += u64::from(state.waiter_count);
         }
         let weight = (state.holder.is_some(), !are_standbys, state.waiter_count);
@@ -121,9 +138,18 @@ impl HotKeys {
         }
     }
 
+    fn add_free_key(&mut self, blocked_ms: Option<u64>, describe: impl FnOnce() -> HotKey) {
+        let oldest = self.blocked_free_key.as_ref().and_then(|hot| hot.blocker.as_ref());
+        if blocked_ms > oldest.map(|blocker| blocker.held_ms) {
+            self.blocked_free_key = Some(describe());
+        }
+    }
+
     pub(super) fn remove_names(&mut self) {
-        for hot in self.longest_lines.iter_mut().chain(&mut self.oldest_holders) {
+        let listed = self.longest_lines.iter_mut().chain(&mut self.oldest_holders);
+        for hot in listed.chain(&mut self.blocked_free_key) {
             hot.key = None;
+            hot.blocker.iter_mut().for_each(|blocker| blocker.key = None);
             hot.who = ClientFields::default();
             hot.first_waiter = None;
         }
@@ -141,23 +167,34 @@ impl HotKey {
         table.visit_waiters(state.key, QueuePlace::default(), member_count, now, |waiter| {
             first_waiter = Some(clients.of_session(waiter.owner.session).into());
         });
+        let name = |key| Some(String::from_utf8_lossy(key).into_owned());
+        let blocker = table.blocker_of(state.key, now).filter(|_| state.holder.is_none());
+        let blocker =
+            blocker.and_then(|it| Some(Blocker { key: name(it.key), held_ms: held_ms(&it)? }));
+
         Self {
-            key: Some(String::from_utf8_lossy(state.key).into_owned()),
+            key: name(state.key),
             who: who.unwrap_or_default().into(),
             waiters: state.waiter_count,
             has_only_standbys: has_only_standbys(state, table, now),
             first_waiter,
-            held_ms: state.holder.map(|holder| holder.held.as_millis() as u64),
+            held_ms: held_ms(state),
+            blocker,
             lease_left_ms: state.holder.map(|holder| holder.lease_left.as_millis() as u64),
         }
     }
 }
 
-/// Whether the waiters at the front of the key's queue are all standbys: callers in a long wait for
-/// a key whose holder renews its lease. The protocol doesn't mark long waits, so any request with
+fn held_ms(state: &KeyState<'_>) -> Option<u64> {
+    state.holder.map(|holder| holder.held.as_millis() as u64)
+}
+
+/// Whether the waiters at the front of the key's queue are all standbys: callers in a long wait
+/// behind a holder that renews its lease. The protocol doesn't mark long waits, so any request with
 /// the maximum wait time counts as one.
 fn has_only_standbys(state: &KeyState<'_>, table: &LockTable, now: Instant) -> bool {
-    if !state.holder.is_some_and(|holder| holder.is_long_hold) {
+    let holder = state.holder.or_else(|| table.blocker_of(state.key, now)?.holder);
+    if !holder.is_some_and(|holder| holder.is_long_hold) {
         return false;
     }
     let mut are_long_waits = true;

@@ -264,6 +264,26 @@ fn waiting_sets_do_not_hide_their_blocker_from_the_page() {
 }
 
 #[test]
+fn the_page_finds_the_long_hold_behind_which_callers_wait_for_a_free_key() {
+    let (server, http) = start(&["--long-holds", "true"]);
+    let mut client = Client::open(server.address());
+    let token = client.take(1, "secret-leader", 250);
+    client.send(&renewal(2, token, "secret-leader"));
+    assert_eq!(client.receive(), Reply::ReleasedSet { request_id: id(2) });
+
+    client.send(&acquire_set(3, 255, 250, &["between", "secret-leader"]));
+    client.send(&acquire_set(4, 255, 250, &["between", "free"]));
+    eventually("the standbys wait", || live(http)["longest_lines"][1]["key"] == "between");
+    assert_eq!(live(http)["blocked_free_key"], Value::Null);
+
+    client.send(&acquire(5, 250, 250, "free"));
+    eventually("the caller waits", || live(http)["blocked_free_key"]["key"] == "free");
+    assert_eq!(live(http)["blocked_free_key"]["blocker"]["key"], "secret-leader");
+    let foreign = http.send("GET /live.json HTTP/1.1\r\nHost: locks.example\r\n\r\n");
+    assert!(!foreign.expect("a response").body.contains("secret"));
+}
+
+#[test]
 fn the_page_knows_whether_the_holders_are_unknown() {
     for (action, is_unknown) in [("grant", false), ("wait", true)] {
         let (_server, http) = start(&["--on-missing-state", action]);

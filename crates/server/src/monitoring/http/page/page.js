@@ -51,6 +51,7 @@ function clock(unixMs) {
 
 /** Spells out characters that are invisible or reorder the text around them. */
 const visible = (key) => key.replace(/[\p{C}\p{Z}\p{DI}]/gu, (character) => `\\u{${character.codePointAt(0).toString(16)}}`);
+const keyName = ({ key }, hidden = "one key") => (key === null ? hidden : `“${visible(key)}”`);
 
 // Samples
 
@@ -75,7 +76,8 @@ function typical(samples, field) {
 const bad = (title, text) => ({ level: "bad", title, text });
 const warning = (title, text) => ({ level: "warning", title, text });
 
-const isBlocking = (line) => line.waiters > 0 && !line.has_only_standbys && line.held_ms >= WARNING_BLOCKING_MS;
+const isBlocking = (line) =>
+  line.waiters > 0 && !line.has_only_standbys && (line.blocker ?? line).held_ms >= WARNING_BLOCKING_MS;
 const isVoter = (node) => ["leader", "follower", "candidate"].includes(node.role);
 const isJoining = (node) => ["learner", "joining"].includes(node.role);
 const isLagging = (node) => isVoter(node) && node.lag_entries >= WARNING_LAG_ENTRIES;
@@ -135,14 +137,15 @@ function* trafficFindings(live) {
     sum(samples, field),
   );
   const lately = `in the last ${milliseconds(sum(samples, "duration_ms"))}`;
-  const name = ({ key }) => (key === null ? "one key" : `“${visible(key)}”`);
 
   if (refusals > 0)
     yield warning("Requests are being refused", `${counted(refusals, "refusal")} ${lately}: a limit was reached.`);
-  const blocked = [...live.longest_lines, ...live.oldest_holders].find(isBlocking);
+  const blocked = [...live.longest_lines, ...live.oldest_holders, live.blocked_free_key ?? {}].find(isBlocking);
   if (blocked) {
-    const text = `The holder of ${name(blocked)} has had it for ${milliseconds(blocked.held_ms)}`;
-    yield warning("A holder is blocking others", `${text}, with ${counted(blocked.waiters, "waiter")} in line.`);
+    const held = blocked.blocker ?? blocked;
+    const text = `The holder of ${keyName(held)} has had it for ${milliseconds(held.held_ms)}`;
+    const place = blocked.blocker ? ` for ${keyName(blocked, "another key")}, where a set that is waiting for that holder comes first` : "";
+    yield warning("A holder is blocking others", `${text}, with ${counted(blocked.waiters, "waiter")} in line${place}.`);
   }
   // A standby's round is longer than the verdict's span, so it explains one timeout at most.
   // Many standbys can therefore hide a few timeouts of other callers.
@@ -156,7 +159,7 @@ function* trafficFindings(live) {
   const wait = typical(samples, "wait_p99_seconds");
   if (wait >= WARNING_WAIT_SECONDS && samples.filter((sample) => sample.grants > 0).length >= WARNING_WAIT_SAMPLE_COUNT) {
     const [longest] = live.longest_lines;
-    const place = longest ? ` The longest line has ${counted(longest.waiters, "waiter")} for ${name(longest)}.` : "";
+    const place = longest ? ` The longest line has ${counted(longest.waiters, "waiter")} for ${keyName(longest)}.` : "";
     yield warning("Waits are long", `The slowest grants took about ${seconds(wait)} ${lately}.${place}`);
   }
   if (expiries > 0 && expiries >= WARNING_EXPIRY_SHARE * grants) {
@@ -385,11 +388,11 @@ function showKeys(card, lines, count, textForNone) {
     level: isBlocking(line) ? "warning" : "unknown",
     // No key contains a space, so none can look like this.
     key: line.key === null ? "name hidden" : visible(line.key),
-    name: clientName(line),
+    name: line.blocker ? `Kept for a set that is waiting for ${keyName(line.blocker, "another key")}` : clientName(line),
     client: withApplication(line, line.client),
     next: nextWaiter(line.first_waiter ?? {}),
     waiters: number(line.waiters),
-    held: milliseconds(line.held_ms),
+    held: line.held_ms === null ? "free" : milliseconds(line.held_ms),
     left: milliseconds(line.lease_left_ms),
   }));
   setRows(find("tbody", card), "#key-row", rows);
