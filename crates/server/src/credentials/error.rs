@@ -1,6 +1,6 @@
 //! Why a token or a certificate cannot be used.
 
-use super::fault::Fault;
+use super::tokens::fault::Fault;
 use crate::config::name_file;
 use std::fmt;
 use std::path::{Path, PathBuf};

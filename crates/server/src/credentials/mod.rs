@@ -1,45 +1,34 @@
 //! What new connections authenticate with: tokens and certificates. Their files are read again
 //! while the server runs, so every handshake asks for the current values.
+//!
+//! `tokens` and `tls` turn the files' bytes into those values, `reload` watches the files, and
+//! `from_settings` connects the three.
 
-mod certificate;
-mod client_tls;
 pub(crate) mod comparison;
-mod deletions;
 mod error;
-mod fault;
-mod files;
-mod identity;
-mod loaded;
-mod operator_rights;
-pub(crate) mod peer_tls;
-mod peer_verifier;
-pub(crate) mod provider;
+mod from_settings;
+mod read_file;
 mod reload;
-mod rights_file;
-mod roster;
-mod sources;
 #[cfg(test)]
 mod tests;
-mod token_file;
-mod token_watch;
+pub(crate) mod tls;
 mod tokens;
-mod usage;
 
-use peer_tls::PeerTls;
 use rustls::ServerConfig;
 use std::sync::{Arc, Mutex, PoisonError};
 use ticketing_auth::PeerTokens;
+use tls::peer::PeerTls;
 use tokens::Tokens;
 
-pub(crate) use certificate::Certificate;
 pub(crate) use error::{CredentialError, TlsError};
-pub(crate) use files::Files;
-pub(crate) use loaded::{Loaded, ReadFile};
-pub(crate) use operator_rights::OperatorRights;
+pub(crate) use from_settings::{client_tls, peer_tls};
+pub(crate) use read_file::ReadFile;
+pub(crate) use reload::files::CredentialFiles;
 pub(crate) use reload::{CredentialFacts, CredentialStatus, PACE, Reload};
-pub(crate) use sources::{client_tls, peer_tls};
+pub(crate) use tls::certificate::Certificate;
 pub(crate) use tokens::OperatorLogin;
-pub(crate) use usage::Usage;
+pub(crate) use tokens::operator_rights::OperatorRights;
+pub(crate) use tokens::usage::Usage;
 
 /// The tokens and TLS configuration for client connections.
 pub(crate) type ClientCredentials = Credentials<Tokens, ServerConfig>;

@@ -11,7 +11,7 @@ use super::survey::{self, SavedLocks};
 use crate::admin::server as admin;
 use crate::clock::unix_milliseconds;
 use crate::config::{ClusterConfig, ClusterError, ConfigError, Settings};
-use crate::credentials::{Files, client_tls, peer_tls};
+use crate::credentials::{CredentialFiles, client_tls, peer_tls};
 use crate::monitoring::http;
 use crate::network::transport::listener;
 use crate::network::transport::occupant::Occupant;
@@ -155,7 +155,7 @@ impl Findings {
     }
 
     fn check_credentials(&mut self, settings: &Settings) {
-        let mut files = Files::new(settings);
+        let mut files = CredentialFiles::new(settings);
         self.faults.extend(files.token_faults().iter().map(ToString::to_string));
         self.check(client_tls(settings, &mut files));
         self.check(peer_tls(settings, &mut files));

@@ -11,7 +11,7 @@ use super::stop::{StopLimits, end_sessions};
 use crate::clock::{Clock, unix_milliseconds};
 use crate::config::{ClusterConfig, Settings};
 use crate::credentials::comparison::OwnSettings;
-use crate::credentials::{Files, PeerCredentials};
+use crate::credentials::{CredentialFiles, PeerCredentials};
 use crate::driver::Shared;
 use crate::driver::disk::node::NodeDisk;
 use crate::driver::disk::single::Disk;
@@ -100,7 +100,7 @@ impl Role {
     pub(super) fn build(
         settings: &Settings,
         choice: &StateChoice,
-        files: &mut Files,
+        files: &mut CredentialFiles,
         ports: &mut ReservedPorts,
         clock: Clock,
     ) -> Result<(Arc<Shared>, Self), StartError> {
@@ -343,7 +343,7 @@ fn report_exit(exit: Exit) -> End {
 fn cluster_node(
     settings: &Settings,
     config: ClusterConfig,
-    files: &mut Files,
+    files: &mut CredentialFiles,
     ports: &mut ReservedPorts,
     clock: Clock,
 ) -> Result<ClusterNode, StartError> {

@@ -9,7 +9,7 @@ use crate::admin::server::Admin;
 use crate::admin::server::remote::{self, Operators};
 use crate::clock::Clock;
 use crate::config::Settings;
-use crate::credentials::{ClientCredentials, Files, PACE, Reload};
+use crate::credentials::{ClientCredentials, CredentialFiles, PACE, Reload};
 use crate::driver::outcomes::{self, Outcome};
 use crate::driver::{Shared, most_keys};
 use crate::limits::{HANDSHAKE_TIME_MAX, LINGER_TIME_MAX};
@@ -74,7 +74,7 @@ impl Server {
         }
         settings.check_openness().map_err(StartError::Config)?;
 
-        let mut files = Files::new(settings);
+        let mut files = CredentialFiles::new(settings);
         let credentials =
             ClientCredentials::read(settings, &mut files).map_err(StartError::Credentials)?;
 

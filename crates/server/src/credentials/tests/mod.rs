@@ -7,10 +7,10 @@ mod operators;
 mod slips;
 mod token_files;
 
-use super::fault::Fault;
-use super::loaded::Occasion;
+use super::reload::Occasion;
 use super::tokens::Tokens;
-use super::{Files, OperatorLogin};
+use super::tokens::fault::Fault;
+use super::{CredentialFiles, OperatorLogin};
 use crate::config::Settings;
 use clap::Parser;
 use std::ffi::CString;
@@ -25,7 +25,7 @@ use ticketing_engine::requests::access::logins::Login;
 struct Rig {
     home: TempDir,
     settings: Settings,
-    files: Files,
+    files: CredentialFiles,
 }
 
 impl Rig {
@@ -57,7 +57,7 @@ impl Rig {
 
     /// Keeps the old process if the new one refuses to start.
     fn restart(&mut self) -> Result<(), String> {
-        let files = Files::new(&self.settings);
+        let files = CredentialFiles::new(&self.settings);
         match files.token_faults() {
             [] => self.files = files,
             faults => return Err(joined(faults)),
@@ -122,8 +122,8 @@ fn prove(token: &str) -> [u8; PROOF_SIZE_BYTES] {
 }
 
 /// The files of a server on loopback that has no settings.
-pub(super) fn without_tokens() -> Files {
-    Files::new(&Settings::parse_from(["server"]))
+pub(super) fn without_tokens() -> CredentialFiles {
+    CredentialFiles::new(&Settings::parse_from(["server"]))
 }
 
 /// Creates a named pipe for the tests of the other modules.

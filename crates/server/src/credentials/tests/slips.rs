@@ -1,6 +1,6 @@
 //! Sequences of slips in the rights file and its token files, with a reload after each.
 
-use super::super::roster::{Roster, TokenSettings};
+use super::super::tokens::roster::{Roster, TokenSettings};
 use super::{joined, prove};
 use crate::config::Settings;
 use clap::Parser;

@@ -1,6 +1,6 @@
 //! Starts TLS on a connection to another node, and explains why either side rejected a certificate.
 
-use crate::credentials::peer_tls::{PeerTls, host};
+use crate::credentials::tls::peer::{PeerTls, host};
 use crate::network::transport::background::{Background, Offloaded};
 use crate::network::transport::tls::refuses_certificate;
 use rustls::pki_types::ServerName;

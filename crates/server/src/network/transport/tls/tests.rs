@@ -2,7 +2,7 @@
 //! step runs.
 
 use super::*;
-use crate::credentials::provider::provider;
+use crate::credentials::tls::provider::provider;
 use crate::limits::STRANGER_INPUT_SIZE_BYTES_MAX;
 use crate::network::transport::listener;
 use crate::network::transport::unauthenticated::{Displaced, UnauthenticatedConnections};

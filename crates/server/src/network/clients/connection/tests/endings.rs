@@ -2,7 +2,7 @@
 //! grants, except those in at most one TLS record.
 
 use super::*;
-use crate::credentials::provider::provider;
+use crate::credentials::tls::provider::provider;
 use crate::limits::TLS_RECORD_SIZE_BYTES_MAX;
 use rustls::version::{TLS12, TLS13};
 use rustls::{ClientConfig, ClientConnection, RootCertStore, ServerConfig};

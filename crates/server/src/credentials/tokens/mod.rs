@@ -1,6 +1,15 @@
-//! The tokens that are in force, each with its one role.
+//! The tokens that are in force, each with its one role. [`roster`] works them out from the
+//! variables, the token files and the rights file.
 
-use super::operator_rights::OperatorRights;
+mod deletions;
+pub(super) mod fault;
+mod listing;
+pub(super) mod operator_rights;
+mod rights_file;
+pub(super) mod roster;
+pub(super) mod usage;
+
+use operator_rights::OperatorRights;
 use std::fmt;
 use std::sync::Arc;
 use ticketing_auth::{ClientToken, PROOF_SIZE_BYTES, visible};

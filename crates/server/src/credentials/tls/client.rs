@@ -1,8 +1,9 @@
 //! Builds the TLS configuration for the client port from PEM files.
 
+use super::Loaded;
 use super::identity::Identity;
 use super::provider::provider;
-use super::{Loaded, ReadFile, TlsError};
+use crate::credentials::{ReadFile, TlsError};
 use rustls::ServerConfig;
 use rustls::server::NoServerSessionStorage;
 use rustls::sign::SingleCertAndKey;
@@ -12,7 +13,7 @@ use std::sync::Arc;
 ///
 /// # Errors
 /// If a file cannot be used. The message names it and says what to do.
-pub(super) fn server_config(
+pub(crate) fn server_config(
     cert: &ReadFile,
     key: &ReadFile,
 ) -> Result<Loaded<ServerConfig>, TlsError> {

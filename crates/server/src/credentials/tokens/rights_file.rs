@@ -5,10 +5,10 @@
 mod invalid_edit;
 mod operator_line;
 
+use super::Role;
 use super::fault::Content;
+use super::listing::TokenListing;
 use super::operator_rights::OperatorRights;
-use super::token_file::Source;
-use super::tokens::Role;
 use crate::config::{check_prefix, name_file};
 use crate::limits::{
     APPLICATION_NAME_SIZE_BYTES_MAX, APPLICATION_TOKEN_COUNT_MAX, RIGHTS_FILE_SIZE_BYTES_MAX,
@@ -155,15 +155,15 @@ impl RightsFile {
 
     /// Returns the applications and operators, and the lines that give them tokens. Token files
     /// have yet to be read.
-    pub(super) fn roles(&self) -> (Vec<Role>, Vec<Source>) {
+    pub(super) fn roles(&self) -> (Vec<Role>, Vec<TokenListing>) {
         let mut roles = Vec::new();
-        let mut sources = Vec::new();
+        let mut listings = Vec::new();
         let mut add = |role: &Role, line, origin: &TokenLine| {
             let (path, tokens) = match origin {
                 TokenLine::File(path) => (Some(path.clone()), Vec::new()),
                 TokenLine::Token(token) => (None, vec![token.clone()]),
             };
-            sources.push(Source {
+            listings.push(TokenListing {
                 role: role.clone(),
                 setting: SETTING,
                 line: Some(line),
@@ -184,7 +184,7 @@ impl RightsFile {
             add(&role, *line, &TokenLine::File(token_path.clone()));
             roles.push(role);
         }
-        (roles, sources)
+        (roles, listings)
     }
 
     pub(super) fn warnings(&self) -> impl Iterator<Item = String> {

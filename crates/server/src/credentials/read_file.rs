@@ -1,21 +1,10 @@
-//! Reads credential files, and describes what is loaded from them.
+//! Reads a token, rights or certificate file.
 
-use super::certificate::Certificate;
 use crate::limits::CREDENTIAL_FILE_SIZE_BYTES_MAX;
 use crate::os::files::open_without_waiting;
 use std::fs::File;
 use std::io::{self, Read};
 use std::path::{Path, PathBuf};
-
-/// Why files are read again.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Occasion {
-    /// The operator requested a reload, so the files can be assumed to be completely written.
-    Request,
-    /// The regular check. It may come while files are being replaced one after another, so a change
-    /// counts only if the next check finds the same tokens or certificates.
-    Routine,
-}
 
 /// A file's path and the result of reading it.
 pub(crate) struct ReadFile {
@@ -51,20 +40,5 @@ impl ReadFile {
             Err(error) => Err(error.to_string()),
         };
         Self { path: path.to_owned(), content }
-    }
-}
-
-/// A TLS configuration, and the certificate in it.
-pub(crate) struct Loaded<T> {
-    pub(crate) value: T,
-    pub(crate) certificate: Certificate,
-    /// Whether a reload must keep the previous value for as long as that is usable, because of an
-    /// error that another setting reports.
-    pub(crate) is_held_back: bool,
-}
-
-impl<T> Loaded<T> {
-    pub(crate) const fn new(value: T, certificate: Certificate) -> Self {
-        Self { value, certificate, is_held_back: false }
     }
 }

@@ -1,6 +1,7 @@
 //! Loads a certificate chain and its private key from PEM files, and diagnoses unusable files.
 
-use super::{Certificate, ReadFile, TlsError};
+use super::certificate::Certificate;
+use crate::credentials::{ReadFile, TlsError};
 use rustls::pki_types::pem::{self, PemObject};
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use rustls::sign::{CertifiedKey, SigningKey};

@@ -1,13 +1,16 @@
 //! Reloads token and certificate files on a separate thread, both periodically and on request.
 
+mod certificate_watch;
+pub(super) mod files;
+mod token_watch;
+
 use super::Current;
-use super::files::Files;
-use super::loaded::Occasion;
 use super::tokens::Tokens;
-use super::usage::Usage;
+use super::tokens::usage::Usage;
 use crate::clock::unix_milliseconds;
 use crate::limits::{CREDENTIAL_CHECK_PAUSE, CREDENTIAL_READ_TIME_MAX};
 use crate::log_targets;
+use files::CredentialFiles;
 use std::io;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, mpsc};
 use std::thread;
@@ -21,6 +24,16 @@ use tracing::{error, info};
 /// The reload timing used outside tests.
 pub(crate) const PACE: Pace =
     Pace { check_pause: CREDENTIAL_CHECK_PAUSE, read_time_max: CREDENTIAL_READ_TIME_MAX };
+
+/// Why files are read again.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Occasion {
+    /// The operator requested a reload, so the files can be assumed to be completely written.
+    Request,
+    /// The regular check. It may come while files are being replaced one after another, so a change
+    /// counts only if the next check finds the same tokens or certificates.
+    Routine,
+}
 
 /// How often files are checked, and how long a check may take before the disk is reported as hung.
 #[derive(Clone, Copy)]
@@ -46,14 +59,14 @@ struct Reader {
 
 /// What `ticketing-server status` shows about tokens and certificates.
 pub(crate) struct CredentialStatus {
-    condition: Mutex<Condition>,
+    state: Mutex<ReloadState>,
     tokens: Arc<Current<Tokens>>,
     /// Warnings about the settings. They are fixed at startup.
     warnings: Vec<String>,
 }
 
 #[derive(Debug, Default)]
-struct Condition {
+struct ReloadState {
     /// The state of the files at the last check.
     files: CredentialFacts,
     is_disk_hanging: bool,
@@ -75,9 +88,9 @@ impl Reload {
     ///
     /// # Errors
     /// If the system refuses another thread.
-    pub(crate) fn start(mut files: Files, warnings: Vec<String>) -> io::Result<Self> {
+    pub(crate) fn start(mut files: CredentialFiles, warnings: Vec<String>) -> io::Result<Self> {
         let tokens = files.tokens();
-        let status = Arc::new(CredentialStatus { tokens, warnings, condition: Mutex::default() });
+        let status = Arc::new(CredentialStatus { tokens, warnings, state: Mutex::default() });
         files.announce(unix_seconds());
         status.update(&mut files, unix_seconds());
 
@@ -138,7 +151,7 @@ impl Reload {
 }
 
 impl Reader {
-    fn start(mut files: Files, status: Arc<CredentialStatus>) -> io::Result<Self> {
+    fn start(mut files: CredentialFiles, status: Arc<CredentialStatus>) -> io::Result<Self> {
         let (occasions, asked) = mpsc::channel();
         let (answers, checked) = unbounded_channel();
         thread::Builder::new().name("credentials".into()).spawn(move || {
@@ -159,7 +172,7 @@ fn unix_seconds() -> u64 {
 
 impl CredentialStatus {
     pub(crate) fn facts(&self) -> CredentialFacts {
-        let Condition { files, is_disk_hanging } = &*self.lock();
+        let ReloadState { files, is_disk_hanging } = &*self.lock();
         let mut facts = files.clone();
         facts.warnings.extend_from_slice(&self.warnings);
         if *is_disk_hanging {
@@ -174,7 +187,7 @@ impl CredentialStatus {
         Usage::new(&self.tokens.get(), logins)
     }
 
-    fn update(&self, files: &mut Files, now_unix_seconds: u64) {
+    fn update(&self, files: &mut CredentialFiles, now_unix_seconds: u64) {
         let mut lines = files.describe(now_unix_seconds);
         lines.extend(self.tokens.get().describe_operators());
 
@@ -187,15 +200,16 @@ impl CredentialStatus {
         self.lock().files = facts;
     }
 
-    fn lock(&self) -> MutexGuard<'_, Condition> {
-        self.condition.lock().unwrap_or_else(PoisonError::into_inner)
+    fn lock(&self) -> MutexGuard<'_, ReloadState> {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::super::tests::{make_pipe, without_tokens};
-    use super::super::{Certificate, Loaded, ReadFile, TlsError};
+    use super::super::tls::Loaded;
+    use super::super::{Certificate, ReadFile, TlsError};
     use super::*;
     use std::fs;
 

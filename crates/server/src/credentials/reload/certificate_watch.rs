@@ -1,166 +1,71 @@
-//! All the token, rights and certificate files that the server is using. A changed certificate is
-//! detected by content, because a mounted secret may change without a new modification time.
+//! Reloads the files of one TLS setting, and reports its certificate's expiry. A change is detected
+//! by content, because a mounted secret may change without a new modification time.
 
-use super::fault::Fault;
-use super::loaded::{Loaded, Occasion, ReadFile};
-use super::token_watch::TokenWatch;
-use super::tokens::Tokens;
-use super::{Certificate, Current, TlsError};
-use crate::config::Settings;
+use super::Occasion;
+use crate::credentials::tls::Loaded;
+use crate::credentials::{Certificate, Current, ReadFile, TlsError};
 use crate::log_targets;
 use std::mem;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use ticketing_auth::{PeerTokens, visible_path};
+use ticketing_auth::visible_path;
 use tracing::{error, info, warn};
 
 /// Builds a value from a setting's files, which are passed in the same order as their paths.
 type Load<T> = dyn Fn(&[ReadFile]) -> Result<Loaded<T>, TlsError> + Send;
 
-pub(crate) struct Files {
-    tokens: TokenWatch,
-    watched: Vec<Box<dyn Watch>>,
-}
-
-impl Files {
-    /// Reads all tokens and rights. See [`Self::token_faults`] for the result.
-    pub(crate) fn new(settings: &Settings) -> Self {
-        Self { tokens: TokenWatch::open(settings), watched: Vec::new() }
-    }
-
-    /// Loads a TLS configuration, which is updated whenever its files are reloaded.
-    ///
-    /// # Errors
-    /// If a file can't be used. The message names the file and says what to do.
-    pub(super) fn open<T: Send + Sync + 'static>(
-        &mut self,
-        setting: &'static str,
-        paths: &[&Path],
-        load: impl Fn(&[ReadFile]) -> Result<Loaded<T>, TlsError> + Send + 'static,
-    ) -> Result<Arc<Current<T>>, TlsError> {
-        let files = Vec::from_iter(paths.iter().map(|path| ReadFile::first(path)));
-        let Loaded { value, certificate, .. } = load(&files)?;
-
-        let current = Current::new(value);
-        let hash = hash(&files);
-        self.watched.push(Box::new(Watched {
-            paths: paths.iter().map(|path| (*path).to_owned()).collect(),
-            is_pipe: paths.iter().any(|path| path.exists() && !path.is_file()),
-            load: Box::new(load),
-            current: Arc::clone(&current),
-            last_used: Some(hash),
-            last_seen: hash,
-            condition: Condition::new(setting, certificate),
-        }));
-        Ok(current)
-    }
-
-    pub(crate) fn tokens(&self) -> Arc<Current<Tokens>> {
-        Arc::clone(&self.tokens.tokens)
-    }
-
-    pub(super) fn peer_tokens(&self) -> Option<Arc<Current<PeerTokens>>> {
-        self.tokens.peer_tokens.clone()
-    }
-
-    /// What is wrong with the tokens and the rights, with the mistakes first.
-    pub(crate) fn token_faults(&self) -> &[Fault] {
-        &self.tokens.in_force.faults
-    }
-
-    pub(crate) fn is_empty(&self) -> bool {
-        self.watched.is_empty() && !self.tokens.has_files()
-    }
-
-    /// Logs a summary of the credentials loaded at startup, and any warnings about them.
-    pub(super) fn announce(&mut self, now_unix_seconds: u64) {
-        self.tokens.announce();
-        for watched in &mut self.watched {
-            watched.condition().announce(now_unix_seconds);
-        }
-    }
-
-    /// Re-reads the files, and reloads their values if they have changed or the operator has asked
-    /// for it. Logs what was reloaded, and warns about certificates that expire soon.
-    pub(super) fn check(&mut self, occasion: Occasion, now_unix_seconds: u64) {
-        if self.tokens.has_files() {
-            self.tokens.check(occasion);
-        }
-        for watched in &mut self.watched {
-            if watched.check(occasion, now_unix_seconds) {
-                watched.condition().announce(now_unix_seconds);
-            } else {
-                watched.condition().announce_end(now_unix_seconds);
-            }
-        }
-    }
-
-    /// Returns a status line for each setting.
-    pub(crate) fn describe(&mut self, now_unix_seconds: u64) -> Vec<String> {
-        let certificates =
-            self.watched.iter_mut().map(|it| it.condition().describe(now_unix_seconds));
-        self.tokens.in_force.describe().into_iter().chain(certificates).collect()
-    }
-
-    /// Returns a line with the rights of each application and operator in the rights file.
-    pub(crate) fn describe_rights(&self) -> Vec<String> {
-        self.tokens.in_force.tokens.describe_rights()
-    }
-
-    /// The errors in the files, including expired certificates.
-    pub(crate) fn faults(&mut self, now_unix_seconds: u64) -> Vec<String> {
-        let certificates =
-            self.watched.iter_mut().flat_map(|it| it.condition().faults(now_unix_seconds));
-        self.tokens.in_force.faults.iter().map(Fault::to_string).chain(certificates).collect()
-    }
-
-    /// Warnings about likely mistakes in the files.
-    pub(crate) fn warnings(&self) -> Vec<String> {
-        self.tokens.in_force.warnings.clone()
-    }
-
-    /// The reasons why other nodes will reject this node's current certificate, if any.
-    pub(crate) fn flaws(&mut self) -> Vec<String> {
-        self.watched.iter_mut().filter_map(|watched| watched.condition().flaw()).collect()
-    }
-
-    /// The name of each certificate's setting, with the certificate's expiry time.
-    pub(super) fn ends_unix_seconds(&mut self) -> Vec<(&'static str, u64)> {
-        let conditions = self.watched.iter_mut().map(|watched| watched.condition());
-        conditions.map(|it| (it.setting, it.certificate.end_unix_seconds)).collect()
-    }
-}
-
 /// A [`Watched`] with its value's type erased.
-trait Watch: Send {
+pub(super) trait Watch: Send {
     /// Re-reads the files. Returns whether a new value was loaded from them and applied in full.
     fn check(&mut self, occasion: Occasion, now_unix_seconds: u64) -> bool;
-    fn condition(&mut self) -> &mut Condition;
+    fn state(&mut self) -> &mut CertificateState;
 }
 
-struct Watched<T> {
+pub(super) struct Watched<T> {
     paths: Vec<PathBuf>,
     /// Whether one of the paths is a special file, such as the pipe in `--tls-key <(command)`. A
     /// pipe gives its content only once, so the setting is then never reloaded.
     is_pipe: bool,
     load: Box<Load<T>>,
-    current: Arc<Current<T>>,
+    pub(super) current: Arc<Current<T>>,
     /// Hash of the content that was last loaded or permanently rejected, which routine checks skip.
     /// `None` if the next check should try again.
     last_used: Option<blake3::Hash>,
     /// Hash of the content at the last check.
     last_seen: blake3::Hash,
-    condition: Condition,
+    state: CertificateState,
 }
 
 /// What operators are told about the files of a setting.
-struct Condition {
-    setting: &'static str,
-    certificate: Certificate,
+pub(super) struct CertificateState {
+    pub(super) setting: &'static str,
+    pub(super) certificate: Certificate,
     /// Why the files cannot be used. The previous value then stays in force.
     fault: Option<String>,
     /// How many of the certificate's expiry notices were already due at the last check.
     notice_count: usize,
+}
+
+impl<T> Watched<T> {
+    pub(super) fn open(
+        setting: &'static str,
+        paths: &[&Path],
+        load: Box<Load<T>>,
+    ) -> Result<Self, TlsError> {
+        let files = Vec::from_iter(paths.iter().map(|path| ReadFile::first(path)));
+        let Loaded { value, certificate, .. } = load(&files)?;
+
+        let hash = hash(&files);
+        Ok(Self {
+            paths: paths.iter().map(|path| (*path).to_owned()).collect(),
+            is_pipe: paths.iter().any(|path| path.exists() && !path.is_file()),
+            load,
+            current: Current::new(value),
+            last_used: Some(hash),
+            last_seen: hash,
+            state: CertificateState::new(setting, certificate),
+        })
+    }
 }
 
 impl<T: Send + Sync> Watch for Watched<T> {
@@ -170,7 +75,7 @@ impl<T: Send + Sync> Watch for Watched<T> {
                 info!(
                     target: log_targets::CREDENTIAL_FILES,
                     "{}: cannot be reloaded, because it is a pipe",
-                    self.condition.setting
+                    self.state.setting
                 );
             }
             return false;
@@ -184,13 +89,13 @@ impl<T: Send + Sync> Watch for Watched<T> {
         }
         self.last_used = Some(hash);
 
-        let setting = self.condition.setting;
-        let is_usable = self.condition.certificate.refusal(now_unix_seconds).is_none();
+        let setting = self.state.setting;
+        let is_usable = self.state.certificate.refusal(now_unix_seconds).is_none();
         let fault = match (self.load)(&files) {
             Ok(Loaded { is_held_back: true, .. }) if is_usable => {
                 // The current certificate may expire, so decide again at the next check.
                 self.last_used = None;
-                self.condition.fault = None;
+                self.state.fault = None;
                 return false;
             }
             Ok(Loaded { value, certificate, .. }) => {
@@ -202,48 +107,48 @@ impl<T: Send + Sync> Watch for Watched<T> {
                     format!("{setting}: {}: {fault}", visible_path(&self.paths[0]))
                 } else {
                     self.current.set(value);
-                    self.condition = Condition::new(setting, certificate);
+                    self.state = CertificateState::new(setting, certificate);
                     return true;
                 }
             }
             Err(error) => error.to_string(),
         };
 
-        if occasion == Occasion::Request || self.condition.fault.as_ref() != Some(&fault) {
+        if occasion == Occasion::Request || self.state.fault.as_ref() != Some(&fault) {
             error!(
                 target: log_targets::CREDENTIAL_FILES,
                 "{fault}. What was read before stays in force"
             );
         }
-        self.condition.fault = Some(fault);
+        self.state.fault = Some(fault);
         false
     }
 
-    fn condition(&mut self) -> &mut Condition {
-        &mut self.condition
+    fn state(&mut self) -> &mut CertificateState {
+        &mut self.state
     }
 }
 
-impl Condition {
+impl CertificateState {
     const fn new(setting: &'static str, certificate: Certificate) -> Self {
         Self { setting, certificate, fault: None, notice_count: 0 }
     }
 
-    fn flaw(&self) -> Option<String> {
+    pub(super) fn flaw(&self) -> Option<String> {
         self.certificate.flaw.as_ref().map(|flaw| format!("{}: {flaw}", self.setting))
     }
 
-    fn faults(&self, now_unix_seconds: u64) -> Vec<String> {
+    pub(super) fn faults(&self, now_unix_seconds: u64) -> Vec<String> {
         let own = self.certificate.fault(now_unix_seconds);
         let own = own.map(|fault| format!("{}: {fault}", self.setting));
         self.fault.iter().cloned().chain(own).collect()
     }
 
-    fn describe(&self, now_unix_seconds: u64) -> String {
+    pub(super) fn describe(&self, now_unix_seconds: u64) -> String {
         format!("{} {}", self.setting, self.certificate.describe(now_unix_seconds))
     }
 
-    fn announce(&mut self, now_unix_seconds: u64) {
+    pub(super) fn announce(&mut self, now_unix_seconds: u64) {
         info!(target: log_targets::CREDENTIAL_FILES, "in use: {}", self.describe(now_unix_seconds));
         if let Some(flaw) = self.flaw() {
             error!(target: log_targets::CREDENTIAL_FILES, "{flaw}");
@@ -251,7 +156,7 @@ impl Condition {
         self.announce_end(now_unix_seconds);
     }
 
-    fn announce_end(&mut self, now_unix_seconds: u64) {
+    pub(super) fn announce_end(&mut self, now_unix_seconds: u64) {
         match self.end_notice(now_unix_seconds) {
             None => {}
             Some(Notice::Ended(facts)) => {
@@ -304,8 +209,9 @@ fn hash(files: &[ReadFile]) -> blake3::Hash {
 
 #[cfg(test)]
 mod tests {
-    use super::super::tests::{make_pipe, without_tokens};
     use super::*;
+    use crate::credentials::CredentialFiles;
+    use crate::credentials::tests::{make_pipe, without_tokens};
     use Occasion::{Request, Routine};
     use std::fs;
     use std::os::unix::fs::symlink;
@@ -313,7 +219,7 @@ mod tests {
     /// A file of lines, and a value that is its first line. An empty file is an error.
     struct Watching {
         home: tempfile::TempDir,
-        files: Files,
+        files: CredentialFiles,
         current: Arc<Current<String>>,
     }
 
@@ -431,11 +337,11 @@ mod tests {
         const DAY_SECONDS: u64 = 24 * 60 * 60;
         let end = 40 * DAY_SECONDS;
         let facts = Certificate::lasting(0, end);
-        let mut condition = Condition::new("SETTING", facts);
-        assert!(condition.faults(end - 1).is_empty());
-        assert!(condition.faults(end)[0].starts_with("SETTING: the certificate has expired"));
+        let mut state = CertificateState::new("SETTING", facts);
+        assert!(state.faults(end - 1).is_empty());
+        assert!(state.faults(end)[0].starts_with("SETTING: the certificate has expired"));
         let times = (0..50 * DAY_SECONDS).step_by(3_600);
-        let notices: Vec<_> = times.filter_map(|now| condition.end_notice(now)).collect();
+        let notices: Vec<_> = times.filter_map(|now| state.end_notice(now)).collect();
         assert!(
             matches!(
                 &notices[..],

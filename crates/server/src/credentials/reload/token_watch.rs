@@ -1,11 +1,11 @@
 //! Reads the token files and the rights file again, and puts the result into force.
 
-use super::Current;
-use super::fault::Content;
-use super::loaded::{Occasion, ReadFile};
-use super::roster::{Roster, TokenSettings};
-use super::tokens::Tokens;
+use super::Occasion;
 use crate::config::Settings;
+use crate::credentials::tokens::Tokens;
+use crate::credentials::tokens::fault::Content;
+use crate::credentials::tokens::roster::{Roster, TokenSettings};
+use crate::credentials::{Current, ReadFile};
 use crate::limits::CREDENTIAL_SETTLE_CHECK_COUNT_MAX;
 use crate::log_targets;
 use std::collections::BTreeMap;

@@ -36,7 +36,7 @@ impl Certificate {
 
     /// A certificate without names.
     #[cfg(test)]
-    pub(super) fn lasting(start_unix_seconds: u64, end_unix_seconds: u64) -> Self {
+    pub(crate) fn lasting(start_unix_seconds: u64, end_unix_seconds: u64) -> Self {
         Self {
             names: Vec::new(),
             own_unix_seconds: start_unix_seconds..end_unix_seconds,
@@ -61,7 +61,7 @@ impl Certificate {
     }
 
     /// Returns the reason if every client would reject the certificate at the given time.
-    pub(super) fn refusal(&self, now_unix_seconds: u64) -> Option<&str> {
+    pub(crate) fn refusal(&self, now_unix_seconds: u64) -> Option<&str> {
         if let Some(flaw) = &self.flaw {
             Some(flaw)
         } else if now_unix_seconds >= self.own_unix_seconds.end {
@@ -77,7 +77,7 @@ impl Certificate {
     }
 
     /// Returns the reason if at least some clients would reject the chain at the given time.
-    pub(super) fn fault(&self, now_unix_seconds: u64) -> Option<&str> {
+    pub(crate) fn fault(&self, now_unix_seconds: u64) -> Option<&str> {
         let of_chain = "a CA certificate in the chain has expired; replace it, or remove it if \
              clients do not need it";
         self.refusal(now_unix_seconds).or(self.has_ended(now_unix_seconds).then_some(of_chain))

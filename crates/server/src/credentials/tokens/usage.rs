@@ -1,7 +1,7 @@
 //! Counts connections by application and token. A token is identified by where it is configured,
 //! because anything derived from its value, even a hash, would let a reader test guesses.
 
-use super::tokens::{Role, Tokens};
+use super::{Role, Tokens};
 use std::collections::BTreeMap;
 use std::fmt;
 use ticketing_engine::requests::access::logins::Login;
@@ -20,7 +20,7 @@ pub(crate) struct Usage {
 }
 
 impl Usage {
-    pub(super) fn new(tokens: &Tokens, logins: &[(Login, u32)]) -> Self {
+    pub(crate) fn new(tokens: &Tokens, logins: &[(Login, u32)]) -> Self {
         let mut usage = Self { has_tokens: tokens.is_required(), ..Self::default() };
         for form in &tokens.forms {
             match &form.role {

@@ -1,9 +1,11 @@
 //! Loads the credentials that the settings specify, for clients and for peers.
 
-use super::client_tls::server_config;
-use super::peer_tls::{PeerTls, fails_clients_too};
+use super::tls::client::server_config;
+use super::tls::peer::{PeerTls, fails_clients_too};
 use super::tokens::Tokens;
-use super::{ClientCredentials, CredentialError, Current, Files, PeerCredentials, ReadFile};
+use super::{
+    ClientCredentials, CredentialError, CredentialFiles, Current, PeerCredentials, ReadFile,
+};
 use crate::config::{Settings, SlotAddress};
 use rustls::ServerConfig;
 use std::path::Path;
@@ -14,7 +16,10 @@ impl ClientCredentials {
     ///
     /// # Errors
     /// If any token or file can't be used. The message says what to do.
-    pub(crate) fn read(settings: &Settings, files: &mut Files) -> Result<Self, CredentialError> {
+    pub(crate) fn read(
+        settings: &Settings,
+        files: &mut CredentialFiles,
+    ) -> Result<Self, CredentialError> {
         if let Some(fault) = files.token_faults().first() {
             return Err(CredentialError::Tokens(fault.clone()));
         }
@@ -34,7 +39,10 @@ impl PeerCredentials {
     ///
     /// # Errors
     /// If a file can't be used. The message says what to do.
-    pub(crate) fn read(settings: &Settings, files: &mut Files) -> Result<Self, CredentialError> {
+    pub(crate) fn read(
+        settings: &Settings,
+        files: &mut CredentialFiles,
+    ) -> Result<Self, CredentialError> {
         let tokens = files.peer_tokens().expect("a node's settings have a token without a fault");
         Ok(Self::new(tokens, peer_tls(settings, files)?))
     }
@@ -42,7 +50,7 @@ impl PeerCredentials {
 
 pub(crate) fn client_tls(
     settings: &Settings,
-    files: &mut Files,
+    files: &mut CredentialFiles,
 ) -> Result<Option<Arc<Current<ServerConfig>>>, CredentialError> {
     let (Some(cert), Some(key)) = (&settings.tls_cert, &settings.tls_key) else { return Ok(None) };
     let mut paths = vec![cert.as_path(), key];
@@ -69,7 +77,7 @@ pub(crate) fn client_tls(
 
 pub(crate) fn peer_tls(
     settings: &Settings,
-    files: &mut Files,
+    files: &mut CredentialFiles,
 ) -> Result<Option<Arc<Current<PeerTls>>>, CredentialError> {
     let Some(paths) = peer_tls_paths(settings) else { return Ok(None) };
     let address = own_slot(settings).map(|slot| slot.peer);

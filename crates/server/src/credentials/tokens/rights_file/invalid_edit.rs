@@ -21,7 +21,7 @@ pub(super) fn owned_lines(text: &str) -> Vec<(String, String)> {
 impl RightsFile {
     /// Drops each line that the invalid `content` doesn't have, or has for another application. A
     /// `connections` line stays, because dropping it would allow more.
-    pub(in crate::credentials) fn drop_deleted_lines(&mut self, content: &[u8]) {
+    pub(in crate::credentials::tokens) fn drop_deleted_lines(&mut self, content: &[u8]) {
         let edited = BTreeSet::from_iter(owned_lines(&String::from_utf8_lossy(content)));
         let stays = |number: usize| edited.contains(&self.lines[number - 1]);
 

@@ -1,9 +1,9 @@
-//! One source of tokens, and what a reload takes from it.
+//! One place that lists tokens, and what a reload takes from it.
 //!
 //! A token works only while its file lists it. A file with a bad line adds no token.
 
 use super::fault::{Content, FaultKind};
-use super::tokens::{Form, Role};
+use super::{Form, Role};
 use std::path::{Path, PathBuf};
 use ticketing_auth::{ClientToken, Lookalike, TokenError, TokenFault, TokenForms, TokenList};
 
@@ -12,7 +12,7 @@ const ONLY_COMMENTS: &str = "its token file has only comments, so it admits nobo
 
 /// A setting, or a line of the rights file, that gives tokens to one role.
 #[derive(Clone)]
-pub(super) struct Source {
+pub(super) struct TokenListing {
     pub(super) role: Role,
     pub(super) setting: &'static str,
     /// The line of the rights file, if that is the setting.
@@ -24,7 +24,7 @@ pub(super) struct Source {
     pub(super) tokens: Vec<TokenForms>,
 }
 
-impl Source {
+impl TokenListing {
     /// Whether both stand for the same file or token, in the same role.
     pub(super) fn is(&self, other: &Self) -> bool {
         let is_same_token = self.path.is_some() || self.tokens == other.tokens;

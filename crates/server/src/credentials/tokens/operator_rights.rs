@@ -11,7 +11,7 @@ pub(crate) struct OperatorRights {
 }
 
 impl OperatorRights {
-    pub(super) fn new(name: &str, may_release: bool, prefixes: &[String]) -> Self {
+    pub(crate) fn new(name: &str, may_release: bool, prefixes: &[String]) -> Self {
         Self { keys: Rights::new(name, prefixes.iter().map(String::as_str), None), may_release }
     }
 
@@ -33,7 +33,7 @@ impl OperatorRights {
         self.may_see(prefix) || self.prefixes().any(|own| own.starts_with(prefix))
     }
 
-    pub(super) fn prefixes(&self) -> impl Iterator<Item = &[u8]> {
+    pub(crate) fn prefixes(&self) -> impl Iterator<Item = &[u8]> {
         self.keys.prefixes()
     }
 }

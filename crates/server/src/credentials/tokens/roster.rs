@@ -6,9 +6,9 @@
 
 use super::deletions::Deletions;
 use super::fault::{Content, Fault, FaultKind};
+use super::listing::TokenListing;
 use super::rights_file::{RightsFile, SETTING as RIGHTS_SETTING, check_token_count};
-use super::token_file::Source;
-use super::tokens::{Form, Role, Tokens};
+use super::{Form, Role, Tokens};
 use crate::config::Settings;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
@@ -16,15 +16,15 @@ use ticketing_auth::{ClientToken, PeerTokens, TokenList};
 
 /// Maximum number of warnings, and separately of faults. Each adds a line to the log and the
 /// status.
-pub(super) const MESSAGE_COUNT_MAX: usize = 32;
+pub(crate) const MESSAGE_COUNT_MAX: usize = 32;
 
 /// Reads a file. It must return the same content throughout a reload.
-pub(super) type Read<'a> = dyn FnMut(&Path) -> Content + 'a;
+pub(crate) type Read<'a> = dyn FnMut(&Path) -> Content + 'a;
 
 /// What the settings say about tokens.
-pub(super) struct TokenSettings {
+pub(crate) struct TokenSettings {
     /// The variables with their tokens, and the token files without any.
-    sources: Vec<Source>,
+    listings: Vec<TokenListing>,
     rights_path: Option<PathBuf>,
     /// An address that other hosts can reach without TLS.
     exposed: Option<SocketAddr>,
@@ -34,9 +34,9 @@ pub(super) struct TokenSettings {
 }
 
 impl TokenSettings {
-    pub(super) fn new(settings: &Settings) -> Self {
+    pub(crate) fn new(settings: &Settings) -> Self {
         let is_reachable = settings.is_reachable();
-        let mut sources = Vec::new();
+        let mut listings = Vec::new();
         let mut faults = Vec::new();
 
         for (role, [variable, setting], (token, path)) in [
@@ -56,7 +56,7 @@ impl TokenSettings {
                 (&settings.peer_token, &settings.peer_token_file),
             ),
         ] {
-            let source = Source {
+            let listing = TokenListing {
                 role,
                 setting,
                 line: None,
@@ -65,7 +65,7 @@ impl TokenSettings {
                 tokens: Vec::new(),
             };
             let Some(token) = token else {
-                sources.extend(path.is_some().then_some(source));
+                listings.extend(path.is_some().then_some(listing));
                 continue;
             };
 
@@ -77,25 +77,25 @@ impl TokenSettings {
             });
             let tokens =
                 list.map_err(|fault| faults.push(Fault::mistake(fault))).unwrap_or_default();
-            sources.push(Source { setting: variable, path: None, tokens, ..source });
+            listings.push(TokenListing { setting: variable, path: None, tokens, ..listing });
         }
 
         let rights_path = settings.rights_file.clone();
-        Self { sources, rights_path, exposed: settings.exposed_address(), is_reachable, faults }
+        Self { listings, rights_path, exposed: settings.exposed_address(), is_reachable, faults }
     }
 
     /// Each setting that names a file, with its path.
-    pub(super) fn files(&self) -> impl Iterator<Item = (&'static str, &Path)> {
-        let own = self.sources.iter().filter_map(|it| Some((it.setting, it.path.as_deref()?)));
+    pub(crate) fn files(&self) -> impl Iterator<Item = (&'static str, &Path)> {
+        let own = self.listings.iter().filter_map(|it| Some((it.setting, it.path.as_deref()?)));
         own.chain(self.rights_path.as_deref().map(|path| (RIGHTS_SETTING, path)))
     }
 }
 
 /// The tokens in force, where they come from, and what operators are told about them.
 #[derive(Default)]
-pub(super) struct Roster {
-    pub(super) tokens: Tokens,
-    sources: Vec<Source>,
+pub(crate) struct Roster {
+    pub(crate) tokens: Tokens,
+    listings: Vec<TokenListing>,
     /// The last valid rights file, without the lines that invalid ones have deleted since.
     rights: Option<RightsFile>,
     deletions: Deletions,
@@ -103,16 +103,16 @@ pub(super) struct Roster {
     /// in another file takes that role away, the token must not get the second one instead.
     disputed: Vec<Form>,
     /// The mistakes come first.
-    pub(super) faults: Vec<Fault>,
-    pub(super) warnings: Vec<String>,
+    pub(crate) faults: Vec<Fault>,
+    pub(crate) warnings: Vec<String>,
 }
 
-/// A source whose tokens are only wrong because of other lines or files, and the reason.
-type Refusal = (Source, String);
+/// A listing whose tokens are only wrong because of other lines or files, and the reason.
+type Refusal = (TokenListing, String);
 
 impl Roster {
     /// Returns what is in force once the files are read again. At the start, `self` is empty.
-    pub(super) fn reloaded(&self, settings: &TokenSettings, read: &mut Read<'_>) -> Self {
+    pub(crate) fn reloaded(&self, settings: &TokenSettings, read: &mut Read<'_>) -> Self {
         let mut next = self.read(settings, &[], read);
         let (refusals, disputed) = next.refusals(self);
         if !refusals.is_empty() {
@@ -139,15 +139,16 @@ impl Roster {
         }
 
         let (named, of_rights) = next.rights.as_ref().map(RightsFile::roles).unwrap_or_default();
-        for source in [settings.sources.clone(), of_rights].concat() {
-            let refusal = refusals.iter().find(|(refused, _)| refused.is(&source));
-            let earlier = self.sources.iter().find(|earlier| earlier.is(&source));
-            next.add(source, earlier, refusal, settings.is_reachable, read);
+        for listing in [settings.listings.clone(), of_rights].concat() {
+            let refusal = refusals.iter().find(|(refused, _)| refused.is(&listing));
+            let earlier = self.listings.iter().find(|earlier| earlier.is(&listing));
+            next.add(listing, earlier, refusal, settings.is_reachable, read);
         }
 
-        let has_client_setting = settings.sources.iter().any(|source| source.role == Role::Client);
+        let has_client_setting =
+            settings.listings.iter().any(|listing| listing.role == Role::Client);
         let is_required = has_client_setting || settings.rights_path.is_some();
-        let forms = next.sources.iter().flat_map(Source::forms);
+        let forms = next.listings.iter().flat_map(TokenListing::forms);
         let forms = forms.chain((!is_required).then(no_token)).collect();
         next.tokens = Tokens { forms, named, is_required, ignores_proofs: false };
         next
@@ -187,40 +188,40 @@ impl Roster {
         }
     }
 
-    /// Adds `source` with the tokens that it gives now. It was `earlier` at the last reload.
+    /// Adds `listing` with the tokens that it gives now. It was `earlier` at the last reload.
     fn add(
         &mut self,
-        mut source: Source,
-        earlier: Option<&Source>,
+        mut listing: TokenListing,
+        earlier: Option<&TokenListing>,
         refusal: Option<&Refusal>,
         is_reachable: bool,
         read: &mut Read<'_>,
     ) {
         self.faults.extend(refusal.map(|(_, text)| Fault::mistake(text.clone())));
-        let Some(path) = source.path.clone() else { return self.sources.push(source) };
+        let Some(path) = listing.path.clone() else { return self.listings.push(listing) };
 
         let content = read(&path);
         let earlier = earlier.map(|earlier| &earlier.tokens[..]);
-        let parsed = source.parse(&path, &content, is_reachable, earlier);
+        let parsed = listing.parse(&path, &content, is_reachable, earlier);
         match &parsed {
             Ok(list) if refusal.is_none() => {
-                self.warnings.extend(list.warnings().iter().map(|it| source.message(it)));
-                source.tokens = list.tokens().to_vec();
+                self.warnings.extend(list.warnings().iter().map(|it| listing.message(it)));
+                listing.tokens = list.tokens().to_vec();
             }
-            _ => source.keep_listed(earlier.unwrap_or_default(), &content),
+            _ => listing.keep_listed(earlier.unwrap_or_default(), &content),
         }
 
         if let Err(text) = parsed {
             let kind = FaultKind::of(&content);
-            match source.revocation(kind, &text) {
-                Some(warning) => self.warnings.push(source.message(&warning)),
-                None => self.faults.push(Fault { kind, text: source.message(&text) }),
+            match listing.revocation(kind, &text) {
+                Some(warning) => self.warnings.push(listing.message(&warning)),
+                None => self.faults.push(Fault { kind, text: listing.message(&text) }),
             }
         }
-        self.sources.push(source);
+        self.listings.push(listing);
     }
 
-    /// Finds the sources that have added a token since `before`, although it has another role or
+    /// Finds the listings that have added a token since `before`, although it has another role or
     /// there are too many. Also returns the value for [`Self::disputed`].
     fn refusals(&self, before: &Self) -> (Vec<Refusal>, Vec<Form>) {
         let is_named = |role: &Role| matches!(role, Role::Application(_) | Role::NamedOperator(_));
@@ -232,9 +233,9 @@ impl Roster {
 
         let mut refusals = Vec::new();
         let mut disputed = Vec::new();
-        for source in &self.sources {
+        for listing in &self.listings {
             let mut reason = None;
-            for form in source.forms() {
+            for form in listing.forms() {
                 let mut formers = before.tokens.forms.iter().chain(&before.disputed);
                 let former = formers.find(|former| former.id == form.id);
                 if former.is_some_and(|former| former.role.is(&form.role)) {
@@ -247,22 +248,22 @@ impl Roster {
                 let fault = fault.or(excess.clone().filter(|_| is_named(&form.role)));
                 reason = reason.or(fault.map(|fault| format!("{}: {fault}", form.place)));
             }
-            refusals.extend(reason.map(|reason| (source.clone(), reason)));
+            refusals.extend(reason.map(|reason| (listing.clone(), reason)));
         }
         (refusals, disputed)
     }
 
     /// `None` on a single server, and if the peer tokens have a fault at the start.
-    pub(super) fn peer_tokens(&self) -> Option<PeerTokens> {
-        let peers = self.sources.iter().find(|source| source.role == Role::Peer)?;
+    pub(crate) fn peer_tokens(&self) -> Option<PeerTokens> {
+        let peers = self.listings.iter().find(|listing| listing.role == Role::Peer)?;
         (!peers.tokens.is_empty()).then(|| PeerTokens::new(&peers.tokens))
     }
 
     /// A status line for each setting that names a file.
-    pub(super) fn describe(&self) -> Vec<String> {
-        let files = self.sources.iter().filter(|it| it.path.is_some() && it.line.is_none());
+    pub(crate) fn describe(&self) -> Vec<String> {
+        let files = self.listings.iter().filter(|it| it.path.is_some() && it.line.is_none());
         let files =
-            files.map(|source| format!("{} tokens={}", source.setting, source.tokens.len()));
+            files.map(|listing| format!("{} tokens={}", listing.setting, listing.tokens.len()));
         let rights = self.rights.as_ref().map(|rights| {
             let tokens = self.tokens.count(|role| matches!(role, Role::Application(_)));
             format!("{RIGHTS_SETTING} applications={} tokens={tokens}", rights.sections.len())
@@ -272,7 +273,7 @@ impl Roster {
 
     /// Whether both admit the same tokens with the same rights, wherever those are written, and
     /// agree on whether there is a fault.
-    pub(super) fn is_equivalent(&self, other: &Self) -> bool {
+    pub(crate) fn is_equivalent(&self, other: &Self) -> bool {
         let includes = |one: &Tokens, other: &Tokens| {
             other.forms.iter().all(|form| one.get(&form.id).is_some_and(|it| it.role == form.role))
         };

@@ -3,14 +3,14 @@
 use ticketing_auth::{decode, trimmed_lines};
 
 /// The bytes of a file, or why it can't be read.
-pub(super) type Content = Result<Vec<u8>, String>;
+pub(crate) type Content = Result<Vec<u8>, String>;
 
 /// Something that is wrong with the tokens or the rights. Any fault prevents a start.
 #[derive(Clone, Debug, PartialEq, thiserror::Error)]
 #[error("{text}")]
 pub struct Fault {
     pub(super) kind: FaultKind,
-    pub(super) text: String,
+    pub(crate) text: String,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -1,12 +1,14 @@
 //! The configuration for mutual TLS between nodes. Both sides present a certificate signed by the
 //! cluster's CA.
 
+use super::Loaded;
+use super::certificate::Certificate;
 use super::identity::{Identity, certificates};
 use super::peer_verifier::PeerVerifier;
 use super::provider::provider;
-use super::{Certificate, Loaded, ReadFile, TlsError};
 use crate::clock::unix_milliseconds;
 use crate::config::SlotAddress;
+use crate::credentials::{ReadFile, TlsError};
 use rustls::client::verify_server_name;
 use rustls::crypto::CryptoProvider;
 use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
