@@ -51,7 +51,7 @@ pub use lookalike::Lookalike;
 pub use misplaced_secret::is_misplaced_secret;
 pub use peer::{PEER_PROOF_SIZE_BYTES, PeerSide, PeerTokens};
 pub use pem::{Pem, PemFault};
-pub use text::{bare, is_blank, trimmed_lines};
+pub use text::{bare, is_blank, read_bounded, trimmed_lines};
 pub use token::{ClientToken, PROOF_SIZE_BYTES};
 pub use token_list::{TokenForms, TokenList};
 #[cfg(feature = "certificates")]

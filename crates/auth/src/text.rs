@@ -6,7 +6,10 @@ use std::io::{self, Read};
 use std::path::Path;
 
 /// Reads up to `size_bytes_max + 1` bytes. The extra byte lets the caller detect an oversized file.
-pub(crate) fn read_bounded(path: &Path, size_bytes_max: usize) -> io::Result<Vec<u8>> {
+///
+/// # Errors
+/// Fails if the file cannot be read.
+pub fn read_bounded(path: &Path, size_bytes_max: usize) -> io::Result<Vec<u8>> {
     let mut content = Vec::new();
     File::open(path)?.take(size_bytes_max as u64 + 1).read_to_end(&mut content)?;
     Ok(content)

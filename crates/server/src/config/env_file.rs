@@ -12,10 +12,9 @@ use crate::limits::ENV_FILE_SIZE_BYTES_MAX;
 use clap::{Arg, ArgAction, CommandFactory, value_parser};
 use std::collections::BTreeMap;
 use std::ffi::{OsStr, OsString};
-use std::fs::File;
-use std::io::{self, ErrorKind, Read};
+use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
-use ticketing_auth::{decode, excerpt, is_url, trimmed_lines, visible_path};
+use ticketing_auth::{decode, excerpt, is_url, read_bounded, trimmed_lines, visible_path};
 
 /// The long name of the `--env-file` flag.
 pub(super) const LONG: &str = "env-file";
@@ -217,8 +216,7 @@ impl EnvFiles {
 }
 
 fn read_file(path: &Path) -> io::Result<Vec<u8>> {
-    let mut bytes = Vec::new();
-    File::open(path)?.take(ENV_FILE_SIZE_BYTES_MAX as u64 + 1).read_to_end(&mut bytes)?;
+    let bytes = read_bounded(path, ENV_FILE_SIZE_BYTES_MAX)?;
     if bytes.len() > ENV_FILE_SIZE_BYTES_MAX {
         Err(ErrorKind::FileTooLarge.into())
     } else {

@@ -1,57 +1,18 @@
-//! Loads the credentials that the settings specify, for clients and for peers.
+//! Loads the TLS configurations that the settings specify, for clients and for peers.
 
 use super::tls::client::server_config;
 use super::tls::peer::{PeerTls, fails_clients_too};
-use super::tokens::Tokens;
-use super::{
-    ClientCredentials, CredentialError, CredentialFiles, Current, PeerCredentials, ReadFile,
-};
+use super::{CredentialFiles, Current, ReadFile, TlsError};
 use crate::config::{Settings, SlotAddress};
 use rustls::ServerConfig;
 use std::path::Path;
 use std::sync::Arc;
 
-impl ClientCredentials {
-    /// Takes the tokens from `files`, and loads the TLS configuration for clients.
-    ///
-    /// # Errors
-    /// If any token or file can't be used. The message says what to do.
-    pub(crate) fn read(
-        settings: &Settings,
-        files: &mut CredentialFiles,
-    ) -> Result<Self, CredentialError> {
-        if let Some(fault) = files.token_faults().first() {
-            return Err(CredentialError::Tokens(fault.clone()));
-        }
-        Ok(Self::new(files.tokens(), client_tls(settings, files)?))
-    }
-
-    /// Accepts any proof if no token is required. Normally, a server without tokens refuses a
-    /// client that has one, because that client expects a protected server.
-    pub(crate) fn ignore_tokens_unless_required(&self) {
-        let tokens = Arc::unwrap_or_clone(self.tokens());
-        self.tokens.set(Tokens { ignores_proofs: !tokens.is_required, ..tokens });
-    }
-}
-
-impl PeerCredentials {
-    /// Takes the peer tokens from `files`, and loads the TLS configuration for other nodes.
-    ///
-    /// # Errors
-    /// If a file can't be used. The message says what to do.
-    pub(crate) fn read(
-        settings: &Settings,
-        files: &mut CredentialFiles,
-    ) -> Result<Self, CredentialError> {
-        let tokens = files.peer_tokens().expect("a node's settings have a token without a fault");
-        Ok(Self::new(tokens, peer_tls(settings, files)?))
-    }
-}
-
+/// Loads the TLS configuration for clients. `None` if they don't use TLS.
 pub(crate) fn client_tls(
     settings: &Settings,
     files: &mut CredentialFiles,
-) -> Result<Option<Arc<Current<ServerConfig>>>, CredentialError> {
+) -> Result<Option<Arc<Current<ServerConfig>>>, TlsError> {
     let (Some(cert), Some(key)) = (&settings.tls_cert, &settings.tls_key) else { return Ok(None) };
     let mut paths = vec![cert.as_path(), key];
     // If one of the peers' files is a pipe, it can be read only once, and none of them is reloaded.
@@ -75,10 +36,11 @@ pub(crate) fn client_tls(
     Ok(Some(files.open("TICKETING_TLS_CERT", &paths, load)?))
 }
 
+/// Loads the TLS configuration for other nodes. `None` if they don't use TLS.
 pub(crate) fn peer_tls(
     settings: &Settings,
     files: &mut CredentialFiles,
-) -> Result<Option<Arc<Current<PeerTls>>>, CredentialError> {
+) -> Result<Option<Arc<Current<PeerTls>>>, TlsError> {
     let Some(paths) = peer_tls_paths(settings) else { return Ok(None) };
     let address = own_slot(settings).map(|slot| slot.peer);
     let load =

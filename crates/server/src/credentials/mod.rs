@@ -2,10 +2,9 @@
 //! while the server runs, so every handshake asks for the current values.
 //!
 //! `tokens` and `tls` turn the files' bytes into those values, `reload` watches the files, and
-//! `from_settings` connects the three.
+//! `from_settings` tells it those of the certificates.
 
 pub(crate) mod comparison;
-mod error;
 mod from_settings;
 mod read_file;
 mod reload;
@@ -20,13 +19,14 @@ use ticketing_auth::PeerTokens;
 use tls::peer::PeerTls;
 use tokens::Tokens;
 
-pub(crate) use error::{CredentialError, TlsError};
 pub(crate) use from_settings::{client_tls, peer_tls};
 pub(crate) use read_file::ReadFile;
 pub(crate) use reload::files::CredentialFiles;
 pub(crate) use reload::{CredentialFacts, CredentialStatus, PACE, Reload};
 pub(crate) use tls::certificate::Certificate;
+pub(crate) use tls::error::TlsError;
 pub(crate) use tokens::OperatorLogin;
+pub(crate) use tokens::fault::Fault;
 pub(crate) use tokens::operator_rights::OperatorRights;
 pub(crate) use tokens::usage::Usage;
 
@@ -57,6 +57,15 @@ impl<Tokens, Tls> Credentials<Tokens, Tls> {
     }
 }
 
+impl ClientCredentials {
+    /// Accepts any proof if no token is required. Normally, a server without tokens refuses a
+    /// client that has one, because that client expects a protected server.
+    pub(crate) fn ignore_tokens_unless_required(&self) {
+        let tokens = Arc::unwrap_or_clone(self.tokens());
+        self.tokens.set(Tokens { ignores_proofs: !tokens.is_required, ..tokens });
+    }
+}
+
 /// A shared value that can be replaced. Readers that hold the old value can keep using it.
 pub(crate) struct Current<T>(Mutex<Arc<T>>);
 
@@ -65,7 +74,7 @@ impl<T> Current<T> {
         Arc::new(Self(Mutex::new(Arc::new(value))))
     }
 
-    fn get(&self) -> Arc<T> {
+    pub(crate) fn get(&self) -> Arc<T> {
         Arc::clone(&self.0.lock().unwrap_or_else(PoisonError::into_inner))
     }
 

@@ -160,14 +160,14 @@ impl Findings {
         self.check(client_tls(settings, &mut files));
         self.check(peer_tls(settings, &mut files));
 
-        let now = unix_milliseconds() / 1_000;
-        self.notes.extend(files.describe(now));
-        self.notes.extend(files.describe_rights());
+        let facts = files.facts(unix_milliseconds() / 1_000);
+        self.notes.extend(facts.lines);
+        self.notes.extend(files.tokens().get().describe_rights());
         self.faults.extend(files.flaws());
         // Other faults, such as an expired certificate, don't prevent the start.
-        let others = files.faults(now).into_iter().filter(|fault| !self.faults.contains(fault));
+        let others = facts.faults.into_iter().filter(|fault| !self.faults.contains(fault));
         self.notes.extend(others.map(|fault| format!("fault {fault}")));
-        self.warnings.extend(files.warnings());
+        self.warnings.extend(facts.warnings);
     }
 
     /// Checks the admin socket and the listen addresses. Returns whether a server appears to be

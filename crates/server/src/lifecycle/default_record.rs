@@ -26,8 +26,9 @@ pub(super) fn outdate(settings: &Settings, choice: &StateChoice) {
         false => *address,
     };
     let addresses = settings.listen.iter().map(on_loopback);
-    for path in addresses.filter_map(|address| default_place::state_directory(&address)) {
-        // A start can't use the directory either if that fails, or it is this server's own.
+    let paths = addresses.filter_map(|address| default_place::state_directory(&address));
+    for path in paths.filter(|path| !StateDir::is_new(path)) {
+        // That fails if the directory is in use, not private or unreadable, which stops no start.
         let _ = outdate_record(&path);
     }
 }
@@ -35,17 +36,13 @@ pub(super) fn outdate(settings: &Settings, choice: &StateChoice) {
 /// Removes a record without leases, so that the next start probes its port. That start must wait
 /// if the record has any, because saved leases don't age.
 fn outdate_record(path: &Path) -> Result<(), Box<dyn Error>> {
-    default_place::check(path)?;
     check_state_dir(path)?;
-    if StateDir::is_new(path) {
-        return Ok(());
-    }
-
     let state = StateDir::open(path, Origin::Default)?;
-    if read_record(path, None)?.is_some_and(|run| run.end == RunEnd::InLog) {
-        return Ok(());
-    }
+    let is_in_log = read_record(path, None)?.is_some_and(|run| run.end == RunEnd::InLog);
+
     match ForeignLocks::of_single_server(path) {
+        // Only a durable server starts from this record, and it needs the log's locks.
+        _ if is_in_log => Ok(()),
         Some(left) if !left.time_left.is_zero() => {
             Ok(state.begin(Predecessor::without_locks(left.token).persisted)?)
         }

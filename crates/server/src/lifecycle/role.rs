@@ -11,7 +11,7 @@ use super::stop::{StopLimits, end_sessions};
 use crate::clock::{Clock, unix_milliseconds};
 use crate::config::{ClusterConfig, Settings};
 use crate::credentials::comparison::OwnSettings;
-use crate::credentials::{CredentialFiles, PeerCredentials};
+use crate::credentials::{CredentialFiles, PeerCredentials, peer_tls};
 use crate::driver::Shared;
 use crate::driver::disk::node::NodeDisk;
 use crate::driver::disk::single::Disk;
@@ -347,7 +347,8 @@ fn cluster_node(
     ports: &mut ReservedPorts,
     clock: Clock,
 ) -> Result<ClusterNode, StartError> {
-    let credentials = PeerCredentials::read(settings, files).map_err(StartError::Credentials)?;
+    let tokens = files.peer_tokens().expect("a node's settings have a token without a fault");
+    let credentials = PeerCredentials::new(tokens, peer_tls(settings, files)?);
     settings.slot_warnings().for_each(|warning| warn!(target: log_targets::ROLE, "{warning}"));
     start_lookup_thread();
     let listener = ports

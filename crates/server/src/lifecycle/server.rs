@@ -9,7 +9,7 @@ use crate::admin::server::Admin;
 use crate::admin::server::remote::{self, Operators};
 use crate::clock::Clock;
 use crate::config::Settings;
-use crate::credentials::{ClientCredentials, CredentialFiles, PACE, Reload};
+use crate::credentials::{ClientCredentials, CredentialFiles, PACE, Reload, client_tls};
 use crate::driver::outcomes::{self, Outcome};
 use crate::driver::{Shared, most_keys};
 use crate::limits::{HANDSHAKE_TIME_MAX, LINGER_TIME_MAX};
@@ -75,8 +75,10 @@ impl Server {
         settings.check_openness().map_err(StartError::Config)?;
 
         let mut files = CredentialFiles::new(settings);
-        let credentials =
-            ClientCredentials::read(settings, &mut files).map_err(StartError::Credentials)?;
+        if let Some(fault) = files.token_faults().first() {
+            return Err(StartError::Tokens(fault.clone()));
+        }
+        let credentials = ClientCredentials::new(files.tokens(), client_tls(settings, &mut files)?);
 
         let choice = survey::choose(settings);
         let listeners = settings

@@ -2,7 +2,7 @@
 
 use crate::admin::server::AdminError;
 use crate::config::ConfigError;
-use crate::credentials::CredentialError;
+use crate::credentials::{Fault, TlsError};
 use crate::network::transport::listener::ListenError;
 use crate::storage::directory::{Origin, StateError};
 use std::io;
@@ -23,9 +23,6 @@ pub enum StartError {
     /// The settings are invalid.
     #[error(transparent)]
     Config(ConfigError),
-    /// A token or a certificate cannot be used.
-    #[error(transparent)]
-    Credentials(CredentialError),
     /// Another server is using the default state directory, or its content cannot be loaded.
     #[error("{}", .0.describe(Origin::Default))]
     DefaultState(StateError),
@@ -43,6 +40,12 @@ pub enum StartError {
     /// A thread could not be spawned.
     #[error("cannot start a thread: {0}; raise the process limit")]
     Thread(io::Error),
+    /// A certificate or its key cannot be used.
+    #[error(transparent)]
+    Tls(#[from] TlsError),
+    /// A token, a token file or the rights file cannot be used.
+    #[error(transparent)]
+    Tokens(Fault),
 }
 
 impl StartError {
@@ -50,7 +53,7 @@ impl StartError {
     pub(crate) fn needs_other_settings(&self) -> bool {
         match self {
             Self::Config(_) | Self::State(StateError::SlotCount { .. }) => true,
-            Self::Credentials(CredentialError::Tokens(fault)) => fault.is_mistake(),
+            Self::Tokens(fault) => fault.is_mistake(),
             _ => false,
         }
     }

@@ -1,7 +1,7 @@
 //! Reloads the files of one TLS setting, and reports its certificate's expiry. A change is detected
 //! by content, because a mounted secret may change without a new modification time.
 
-use super::Occasion;
+use super::{CredentialFacts, Occasion};
 use crate::credentials::tls::Loaded;
 use crate::credentials::{Certificate, Current, ReadFile, TlsError};
 use crate::log_targets;
@@ -11,140 +11,120 @@ use std::sync::Arc;
 use ticketing_auth::visible_path;
 use tracing::{error, info, warn};
 
-/// Builds a value from a setting's files, which are passed in the same order as their paths.
-type Load<T> = dyn Fn(&[ReadFile]) -> Result<Loaded<T>, TlsError> + Send;
+/// Builds a configuration from a setting's files, which are passed in the order of their paths.
+/// Its value is a function that puts that configuration into force.
+type Load = dyn Fn(&[ReadFile]) -> Result<Loaded<Box<dyn FnOnce()>>, TlsError> + Send;
 
-/// A [`Watched`] with its value's type erased.
-pub(super) trait Watch: Send {
-    /// Re-reads the files. Returns whether a new value was loaded from them and applied in full.
-    fn check(&mut self, occasion: Occasion, now_unix_seconds: u64) -> bool;
-    fn state(&mut self) -> &mut CertificateState;
-}
-
-pub(super) struct Watched<T> {
+pub(super) struct CertificateWatch {
+    setting: &'static str,
     paths: Vec<PathBuf>,
     /// Whether one of the paths is a special file, such as the pipe in `--tls-key <(command)`. A
     /// pipe gives its content only once, so the setting is then never reloaded.
     is_pipe: bool,
-    load: Box<Load<T>>,
-    pub(super) current: Arc<Current<T>>,
+    load: Box<Load>,
     /// Hash of the content that was last loaded or permanently rejected, which routine checks skip.
     /// `None` if the next check should try again.
     last_used: Option<blake3::Hash>,
     /// Hash of the content at the last check.
     last_seen: blake3::Hash,
-    state: CertificateState,
-}
-
-/// What operators are told about the files of a setting.
-pub(super) struct CertificateState {
-    pub(super) setting: &'static str,
-    pub(super) certificate: Certificate,
-    /// Why the files cannot be used. The previous value then stays in force.
+    certificate: Certificate,
+    /// Why the files cannot be used. The previous configuration then stays in force.
     fault: Option<String>,
     /// How many of the certificate's expiry notices were already due at the last check.
     notice_count: usize,
 }
 
-impl<T> Watched<T> {
-    pub(super) fn open(
+impl CertificateWatch {
+    /// Also returns the configuration, which the watch keeps up to date.
+    pub(super) fn open<T: Send + Sync + 'static>(
         setting: &'static str,
         paths: &[&Path],
-        load: Box<Load<T>>,
-    ) -> Result<Self, TlsError> {
+        load: impl Fn(&[ReadFile]) -> Result<Loaded<T>, TlsError> + Send + 'static,
+    ) -> Result<(Self, Arc<Current<T>>), TlsError> {
         let files = Vec::from_iter(paths.iter().map(|path| ReadFile::first(path)));
         let Loaded { value, certificate, .. } = load(&files)?;
 
-        let hash = hash(&files);
-        Ok(Self {
+        let current = Current::new(value);
+        let in_force = Arc::clone(&current);
+        let load: Box<Load> = Box::new(move |files| {
+            let Loaded { value, certificate, is_held_back } = load(files)?;
+            let in_force = Arc::clone(&in_force);
+            Ok(Loaded { value: Box::new(move || in_force.set(value)), certificate, is_held_back })
+        });
+
+        let watch = Self {
+            setting,
             paths: paths.iter().map(|path| (*path).to_owned()).collect(),
             is_pipe: paths.iter().any(|path| path.exists() && !path.is_file()),
             load,
-            current: Current::new(value),
-            last_used: Some(hash),
-            last_seen: hash,
-            state: CertificateState::new(setting, certificate),
-        })
+            last_used: Some(hash(&files)),
+            last_seen: hash(&files),
+            certificate,
+            fault: None,
+            notice_count: 0,
+        };
+        Ok((watch, current))
     }
-}
 
-impl<T: Send + Sync> Watch for Watched<T> {
-    fn check(&mut self, occasion: Occasion, now_unix_seconds: u64) -> bool {
+    /// Re-reads the files, and puts their configuration into force if it is usable.
+    pub(super) fn check(&mut self, occasion: Occasion, now_unix_seconds: u64) {
+        let setting = self.setting;
         if self.is_pipe {
-            if occasion == Occasion::Request {
-                info!(
-                    target: log_targets::CREDENTIAL_FILES,
-                    "{}: cannot be reloaded, because it is a pipe",
-                    self.state.setting
-                );
-            }
-            return false;
+            return occasion.announce_pipe(setting);
         }
 
         let files = Vec::from_iter(self.paths.iter().map(|path| ReadFile::again(path)));
         let hash = hash(&files);
         let is_settled = mem::replace(&mut self.last_seen, hash) == hash;
         if occasion == Occasion::Routine && (Some(hash) == self.last_used || !is_settled) {
-            return false;
+            return;
         }
         self.last_used = Some(hash);
 
-        let setting = self.state.setting;
-        let is_usable = self.state.certificate.refusal(now_unix_seconds).is_none();
-        let fault = match (self.load)(&files) {
-            Ok(Loaded { is_held_back: true, .. }) if is_usable => {
-                // The current certificate may expire, so decide again at the next check.
+        let earlier_fault = self.fault.take();
+        let is_usable = self.certificate.refusal(now_unix_seconds).is_none();
+        match (self.load)(&files) {
+            // The current certificate may expire, so decide again at the next check.
+            Ok(Loaded { is_held_back: true, .. }) if is_usable => self.last_used = None,
+            Ok(Loaded { ref certificate, .. })
+                if is_usable && let Some(fault) = certificate.refusal(now_unix_seconds) =>
+            {
+                // The new certificate may become valid later, so retry at the next check.
                 self.last_used = None;
-                self.state.fault = None;
-                return false;
+                self.fault = Some(format!("{setting}: {}: {fault}", visible_path(&self.paths[0])));
             }
-            Ok(Loaded { value, certificate, .. }) => {
-                if let Some(fault) = certificate.refusal(now_unix_seconds)
-                    && is_usable
-                {
-                    // The new certificate may become valid later, so retry at the next check.
-                    self.last_used = None;
-                    format!("{setting}: {}: {fault}", visible_path(&self.paths[0]))
-                } else {
-                    self.current.set(value);
-                    self.state = CertificateState::new(setting, certificate);
-                    return true;
-                }
+            Ok(Loaded { value: put_into_force, certificate, .. }) => {
+                put_into_force();
+                self.certificate = certificate;
+                self.notice_count = 0;
+                self.announce(now_unix_seconds);
             }
-            Err(error) => error.to_string(),
-        };
+            Err(error) => self.fault = Some(error.to_string()),
+        }
 
-        if occasion == Occasion::Request || self.state.fault.as_ref() != Some(&fault) {
+        let is_news = occasion == Occasion::Request || self.fault != earlier_fault;
+        if let Some(fault) = self.fault.as_ref().filter(|_| is_news) {
             error!(
                 target: log_targets::CREDENTIAL_FILES,
                 "{fault}. What was read before stays in force"
             );
         }
-        self.state.fault = Some(fault);
-        false
     }
 
-    fn state(&mut self) -> &mut CertificateState {
-        &mut self.state
-    }
-}
-
-impl CertificateState {
-    const fn new(setting: &'static str, certificate: Certificate) -> Self {
-        Self { setting, certificate, fault: None, notice_count: 0 }
+    pub(super) fn add_facts(&self, facts: &mut CredentialFacts, now_unix_seconds: u64) {
+        let own = self.certificate.fault(now_unix_seconds);
+        let own = own.map(|fault| format!("{}: {fault}", self.setting));
+        facts.faults.extend(self.fault.iter().cloned().chain(own));
+        facts.lines.push(self.describe(now_unix_seconds));
+        facts.ends_unix_seconds.push((self.setting, self.certificate.end_unix_seconds));
     }
 
+    /// Why other nodes will reject the certificate, if they will.
     pub(super) fn flaw(&self) -> Option<String> {
         self.certificate.flaw.as_ref().map(|flaw| format!("{}: {flaw}", self.setting))
     }
 
-    pub(super) fn faults(&self, now_unix_seconds: u64) -> Vec<String> {
-        let own = self.certificate.fault(now_unix_seconds);
-        let own = own.map(|fault| format!("{}: {fault}", self.setting));
-        self.fault.iter().cloned().chain(own).collect()
-    }
-
-    pub(super) fn describe(&self, now_unix_seconds: u64) -> String {
+    fn describe(&self, now_unix_seconds: u64) -> String {
         format!("{} {}", self.setting, self.certificate.describe(now_unix_seconds))
     }
 
@@ -156,42 +136,26 @@ impl CertificateState {
         self.announce_end(now_unix_seconds);
     }
 
+    /// Logs a notice about the certificate's expiry if one has become due since the last call.
     pub(super) fn announce_end(&mut self, now_unix_seconds: u64) {
-        match self.end_notice(now_unix_seconds) {
-            None => {}
-            Some(Notice::Ended(facts)) => {
-                error!(
-                    target: log_targets::CREDENTIAL_FILES,
-                    "a certificate has expired, so clients and peers may reject it; renew it: \
-                     {facts}"
-                );
-            }
-            Some(Notice::EndsSoon(facts)) => {
-                warn!(
-                    target: log_targets::CREDENTIAL_FILES,
-                    "a certificate expires soon; renew it: {facts}"
-                );
-            }
-        }
-    }
-
-    /// Returns a notice about the certificate's expiry if one has become due since the last call.
-    fn end_notice(&mut self, now_unix_seconds: u64) -> Option<Notice> {
         let notice_count = self.certificate.notice_count(now_unix_seconds);
         if notice_count <= mem::replace(&mut self.notice_count, notice_count) {
-            return None;
+            return;
         }
-        let has_ended = self.certificate.has_ended(now_unix_seconds);
-        let facts = self.describe(now_unix_seconds);
-        Some(if has_ended { Notice::Ended(facts) } else { Notice::EndsSoon(facts) })
-    }
-}
 
-/// An expiry notice, with a description of the certificate.
-#[derive(Debug)]
-enum Notice {
-    Ended(String),
-    EndsSoon(String),
+        let facts = self.describe(now_unix_seconds);
+        if self.certificate.has_ended(now_unix_seconds) {
+            error!(
+                target: log_targets::CREDENTIAL_FILES,
+                "a certificate has expired, so clients and peers may reject it; renew it: {facts}"
+            );
+        } else {
+            warn!(
+                target: log_targets::CREDENTIAL_FILES,
+                "a certificate expires soon; renew it: {facts}"
+            );
+        }
+    }
 }
 
 /// Hashes the files' contents, so that changes can be detected without another copy of the secrets.
@@ -245,7 +209,7 @@ mod tests {
         /// The value after a check, and whether a fault is shown.
         fn check(&mut self, occasion: Occasion) -> (String, bool) {
             self.files.check(occasion, 0);
-            (self.current.get().to_string(), !self.files.faults(0).is_empty())
+            (self.current.get().to_string(), !self.files.facts(0).faults.is_empty())
         }
     }
 
@@ -303,7 +267,7 @@ mod tests {
         let current = files.open("SETTING", &[file.path()], load).expect("read");
         let mut check = |occasion, now| {
             files.check(occasion, now);
-            (*current.get(), !files.faults(now).is_empty())
+            (*current.get(), !files.facts(now).faults.is_empty())
         };
         write(0, 9);
         assert_eq!(check(Request, 10), (100, true), "it has ended");
@@ -336,26 +300,25 @@ mod tests {
     fn each_notice_of_a_certificates_end_is_given_once() {
         const DAY_SECONDS: u64 = 24 * 60 * 60;
         let end = 40 * DAY_SECONDS;
-        let facts = Certificate::lasting(0, end);
-        let mut state = CertificateState::new("SETTING", facts);
-        assert!(state.faults(end - 1).is_empty());
-        assert!(state.faults(end)[0].starts_with("SETTING: the certificate has expired"));
-        let times = (0..50 * DAY_SECONDS).step_by(3_600);
-        let notices: Vec<_> = times.filter_map(|now| state.end_notice(now)).collect();
-        assert!(
-            matches!(
-                &notices[..],
-                [
-                    Notice::EndsSoon(first),
-                    Notice::EndsSoon(second),
-                    Notice::EndsSoon(third),
-                    Notice::Ended(_),
-                ] if first.contains("days_left=30 ")
-                    && second.contains("days_left=7 ")
-                    && third.contains("days_left=1 ")
-            ),
-            "{notices:?}"
-        );
+        let file = tempfile::NamedTempFile::new().expect("a file");
+        let mut files = without_tokens();
+        let load = move |_: &[ReadFile]| Ok(Loaded::new((), Certificate::lasting(0, end)));
+        files.open("SETTING", &[file.path()], load).expect("read");
+        assert!(files.facts(end - 1).faults.is_empty());
+        assert!(files.facts(end).faults[0].starts_with("SETTING: the certificate has expired"));
+
+        let log = tempfile::NamedTempFile::new().expect("a file");
+        let logger = tracing_subscriber::fmt().with_writer(log.reopen().expect("ours")).finish();
+        tracing::subscriber::with_default(logger, || {
+            (0..50 * DAY_SECONDS).step_by(3_600).for_each(|now| files.check(Routine, now));
+        });
+
+        let text = fs::read_to_string(log).expect("ours");
+        let expected = [("soon", 30), ("soon", 7), ("soon", 1), ("has expired", 0)];
+        assert_eq!(text.lines().count(), expected.len(), "{text}");
+        for (line, (words, days)) in text.lines().zip(expected) {
+            assert!(line.contains(words) && line.contains(&format!("days_left={days} ")), "{text}");
+        }
     }
 
     /// Mounted secrets are replaced in this way.

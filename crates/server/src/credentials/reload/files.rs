@@ -1,8 +1,8 @@
 //! All the token, rights and certificate files that the server is using.
 
-use super::Occasion;
-use super::certificate_watch::{Watch, Watched};
+use super::certificate_watch::CertificateWatch;
 use super::token_watch::TokenWatch;
+use super::{CredentialFacts, Occasion};
 use crate::config::Settings;
 use crate::credentials::tls::Loaded;
 use crate::credentials::tokens::Tokens;
@@ -14,13 +14,13 @@ use ticketing_auth::PeerTokens;
 
 pub(crate) struct CredentialFiles {
     tokens: TokenWatch,
-    watched: Vec<Box<dyn Watch>>,
+    certificates: Vec<CertificateWatch>,
 }
 
 impl CredentialFiles {
     /// Reads all tokens and rights. See [`Self::token_faults`] for the result.
     pub(crate) fn new(settings: &Settings) -> Self {
-        Self { tokens: TokenWatch::open(settings), watched: Vec::new() }
+        Self { tokens: TokenWatch::open(settings), certificates: Vec::new() }
     }
 
     /// Loads a TLS configuration, which is updated whenever its files are reloaded.
@@ -33,9 +33,8 @@ impl CredentialFiles {
         paths: &[&Path],
         load: impl Fn(&[ReadFile]) -> Result<Loaded<T>, TlsError> + Send + 'static,
     ) -> Result<Arc<Current<T>>, TlsError> {
-        let watched = Watched::open(setting, paths, Box::new(load))?;
-        let current = Arc::clone(&watched.current);
-        self.watched.push(Box::new(watched));
+        let (watch, current) = CertificateWatch::open(setting, paths, load)?;
+        self.certificates.push(watch);
         Ok(current)
     }
 
@@ -52,16 +51,14 @@ impl CredentialFiles {
         &self.tokens.in_force.faults
     }
 
-    pub(crate) fn is_empty(&self) -> bool {
-        self.watched.is_empty() && !self.tokens.has_files()
+    pub(super) fn is_empty(&self) -> bool {
+        self.certificates.is_empty() && !self.tokens.has_files()
     }
 
     /// Logs a summary of the credentials loaded at startup, and any warnings about them.
-    pub(crate) fn announce(&mut self, now_unix_seconds: u64) {
+    pub(super) fn announce(&mut self, now_unix_seconds: u64) {
         self.tokens.announce();
-        for watched in &mut self.watched {
-            watched.state().announce(now_unix_seconds);
-        }
+        self.certificates.iter_mut().for_each(|watch| watch.announce(now_unix_seconds));
     }
 
     /// Re-reads the files, and reloads their values if they have changed or the operator has asked
@@ -70,46 +67,25 @@ impl CredentialFiles {
         if self.tokens.has_files() {
             self.tokens.check(occasion);
         }
-        for watched in &mut self.watched {
-            if watched.check(occasion, now_unix_seconds) {
-                watched.state().announce(now_unix_seconds);
-            } else {
-                watched.state().announce_end(now_unix_seconds);
-            }
+        for watch in &mut self.certificates {
+            watch.check(occasion, now_unix_seconds);
+            watch.announce_end(now_unix_seconds);
         }
     }
 
-    /// Returns a status line for each setting.
-    pub(crate) fn describe(&mut self, now_unix_seconds: u64) -> Vec<String> {
-        let certificates = self.watched.iter_mut().map(|it| it.state().describe(now_unix_seconds));
-        self.tokens.in_force.describe().into_iter().chain(certificates).collect()
-    }
-
-    /// Returns a line with the rights of each application and operator in the rights file.
-    pub(crate) fn describe_rights(&self) -> Vec<String> {
-        self.tokens.in_force.tokens.describe_rights()
-    }
-
-    /// The errors in the files, including expired certificates.
-    pub(crate) fn faults(&mut self, now_unix_seconds: u64) -> Vec<String> {
-        let certificates =
-            self.watched.iter_mut().flat_map(|it| it.state().faults(now_unix_seconds));
-        self.tokens.in_force.faults.iter().map(Fault::to_string).chain(certificates).collect()
-    }
-
-    /// Warnings about likely mistakes in the files.
-    pub(crate) fn warnings(&self) -> Vec<String> {
-        self.tokens.in_force.warnings.clone()
+    pub(crate) fn facts(&self, now_unix_seconds: u64) -> CredentialFacts {
+        let mut facts = CredentialFacts {
+            lines: self.tokens.in_force.describe(),
+            faults: self.token_faults().iter().map(Fault::to_string).collect(),
+            warnings: self.tokens.in_force.warnings.clone(),
+            ends_unix_seconds: Vec::new(),
+        };
+        self.certificates.iter().for_each(|watch| watch.add_facts(&mut facts, now_unix_seconds));
+        facts
     }
 
     /// The reasons why other nodes will reject this node's current certificate, if any.
-    pub(crate) fn flaws(&mut self) -> Vec<String> {
-        self.watched.iter_mut().filter_map(|watched| watched.state().flaw()).collect()
-    }
-
-    /// The name of each certificate's setting, with the certificate's expiry time.
-    pub(crate) fn ends_unix_seconds(&mut self) -> Vec<(&'static str, u64)> {
-        let states = self.watched.iter_mut().map(|watched| watched.state());
-        states.map(|it| (it.setting, it.certificate.end_unix_seconds)).collect()
+    pub(crate) fn flaws(&self) -> impl Iterator<Item = String> {
+        self.certificates.iter().filter_map(CertificateWatch::flaw)
     }
 }

@@ -12,12 +12,12 @@ use crate::limits::{CREDENTIAL_CHECK_PAUSE, CREDENTIAL_READ_TIME_MAX};
 use crate::log_targets;
 use files::CredentialFiles;
 use std::io;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError, mpsc};
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, mpsc};
 use std::thread;
 use std::time::Duration;
 use ticketing_engine::requests::access::logins::Login;
-use tokio::sync::Notify;
-use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
+use tokio::sync::{Notify, oneshot};
 use tokio::time;
 use tracing::{error, info};
 
@@ -35,6 +35,16 @@ pub(super) enum Occasion {
     Routine,
 }
 
+impl Occasion {
+    /// Tells an operator who has asked for a reload that this setting is left out.
+    fn announce_pipe(self, setting: &str) {
+        if self == Self::Request {
+            let reason = "cannot be reloaded, because it is a pipe";
+            info!(target: log_targets::CREDENTIAL_FILES, "{setting}: {reason}");
+        }
+    }
+}
+
 /// How often files are checked, and how long a check may take before the disk is reported as hung.
 #[derive(Clone, Copy)]
 pub(crate) struct Pace {
@@ -46,30 +56,18 @@ pub(crate) struct Pace {
 pub(crate) struct Reload {
     requested: Arc<Notify>,
     status: Arc<CredentialStatus>,
-    /// `None` if no file is in use.
-    reader: Option<Reader>,
-}
-
-/// The channels to and from the thread that reads the files.
-struct Reader {
-    occasions: mpsc::Sender<Occasion>,
-    /// Gets a message after each check.
-    checked: UnboundedReceiver<()>,
+    /// Asks the thread for a check, and tells it where to answer. `None` if no file is in use.
+    checks: Option<mpsc::Sender<(Occasion, oneshot::Sender<()>)>>,
 }
 
 /// What `ticketing-server status` shows about tokens and certificates.
 pub(crate) struct CredentialStatus {
-    state: Mutex<ReloadState>,
+    /// The state of the files at the last check.
+    files: Arc<Current<CredentialFacts>>,
+    is_disk_hanging: AtomicBool,
     tokens: Arc<Current<Tokens>>,
     /// Warnings about the settings. They are fixed at startup.
     warnings: Vec<String>,
-}
-
-#[derive(Debug, Default)]
-struct ReloadState {
-    /// The state of the files at the last check.
-    files: CredentialFacts,
-    is_disk_hanging: bool,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -89,16 +87,29 @@ impl Reload {
     /// # Errors
     /// If the system refuses another thread.
     pub(crate) fn start(mut files: CredentialFiles, warnings: Vec<String>) -> io::Result<Self> {
-        let tokens = files.tokens();
-        let status = Arc::new(CredentialStatus { tokens, warnings, state: Mutex::default() });
         files.announce(unix_seconds());
-        status.update(&mut files, unix_seconds());
+        let status = Arc::new(CredentialStatus {
+            files: Current::new(files.facts(unix_seconds())),
+            is_disk_hanging: AtomicBool::new(false),
+            tokens: files.tokens(),
+            warnings,
+        });
 
-        let reader = match files.is_empty() {
-            true => None,
-            false => Some(Reader::start(files, Arc::clone(&status))?),
-        };
-        Ok(Self { requested: Arc::default(), status, reader })
+        let mut reload =
+            Self { requested: Arc::default(), status: Arc::clone(&status), checks: None };
+        if !files.is_empty() {
+            let (checks, asked) = mpsc::channel();
+            reload.checks = Some(checks);
+            thread::Builder::new().name("credentials".into()).spawn(move || {
+                for (occasion, answer) in asked {
+                    files.check(occasion, unix_seconds());
+                    status.files.set(files.facts(unix_seconds()));
+                    // Fails only while the server stops.
+                    let _ = answer.send(());
+                }
+            })?;
+        }
+        Ok(reload)
     }
 
     pub(crate) fn status(&self) -> Arc<CredentialStatus> {
@@ -113,8 +124,8 @@ impl Reload {
 
     /// Asks the reader thread to check the files, periodically and on request. Never returns.
     pub(crate) async fn run(self, pace: Pace) {
-        let Self { requested, status, reader } = self;
-        let Some(mut reader) = reader else {
+        let Self { requested, status, checks } = self;
+        let Some(checks) = checks else {
             loop {
                 requested.notified().await;
                 info!(
@@ -130,17 +141,18 @@ impl Reload {
                 () = time::sleep(pace.check_pause) => Occasion::Routine,
             };
 
+            let (answer, mut checked) = oneshot::channel();
             // Sending can't fail, because the reader thread keeps running while this sender exists.
-            let _ = reader.occasions.send(occasion);
-            if time::timeout(pace.read_time_max, reader.checked.recv()).await.is_err() {
+            let _ = checks.send((occasion, answer));
+            if time::timeout(pace.read_time_max, &mut checked).await.is_err() {
                 error!(
                     target: log_targets::CREDENTIAL_RELOAD,
                     "the disk with the token and certificate files is not responding; what was \
                      read before stays in force"
                 );
-                status.lock().is_disk_hanging = true;
-                reader.checked.recv().await;
-                status.lock().is_disk_hanging = false;
+                status.is_disk_hanging.store(true, Ordering::Relaxed);
+                let _ = checked.await;
+                status.is_disk_hanging.store(false, Ordering::Relaxed);
                 info!(
                     target: log_targets::CREDENTIAL_RELOAD,
                     "the disk with the token and certificate files is responding again"
@@ -150,32 +162,16 @@ impl Reload {
     }
 }
 
-impl Reader {
-    fn start(mut files: CredentialFiles, status: Arc<CredentialStatus>) -> io::Result<Self> {
-        let (occasions, asked) = mpsc::channel();
-        let (answers, checked) = unbounded_channel();
-        thread::Builder::new().name("credentials".into()).spawn(move || {
-            for occasion in asked {
-                files.check(occasion, unix_seconds());
-                status.update(&mut files, unix_seconds());
-                // Fails only while the server stops.
-                let _ = answers.send(());
-            }
-        })?;
-        Ok(Self { occasions, checked })
-    }
-}
-
 fn unix_seconds() -> u64 {
     unix_milliseconds() / 1_000
 }
 
 impl CredentialStatus {
     pub(crate) fn facts(&self) -> CredentialFacts {
-        let ReloadState { files, is_disk_hanging } = &*self.lock();
-        let mut facts = files.clone();
+        let mut facts = Arc::unwrap_or_clone(self.files.get());
+        facts.lines.extend(self.tokens.get().describe_operators());
         facts.warnings.extend_from_slice(&self.warnings);
-        if *is_disk_hanging {
+        if self.is_disk_hanging.load(Ordering::Relaxed) {
             let fault = "the disk with the token and certificate files is not responding";
             facts.faults.push(fault.to_owned());
         }
@@ -185,23 +181,6 @@ impl CredentialStatus {
     /// Groups the connection counts in `logins` by application and token.
     pub(crate) fn usage(&self, logins: &[(Login, u32)]) -> Usage {
         Usage::new(&self.tokens.get(), logins)
-    }
-
-    fn update(&self, files: &mut CredentialFiles, now_unix_seconds: u64) {
-        let mut lines = files.describe(now_unix_seconds);
-        lines.extend(self.tokens.get().describe_operators());
-
-        let facts = CredentialFacts {
-            lines,
-            faults: files.faults(now_unix_seconds),
-            warnings: files.warnings(),
-            ends_unix_seconds: files.ends_unix_seconds(),
-        };
-        self.lock().files = facts;
-    }
-
-    fn lock(&self) -> MutexGuard<'_, ReloadState> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

@@ -54,12 +54,7 @@ impl TokenWatch {
     pub(super) fn check(&mut self, occasion: Occasion) {
         let is_requested = occasion == Occasion::Request;
         let pipes = self.settings.files().filter(|(_, path)| self.pipes.contains_key(*path));
-        for (setting, _) in pipes.filter(|_| is_requested) {
-            info!(
-                target: log_targets::CREDENTIAL_FILES,
-                "{setting}: cannot be reloaded, because it is a pipe"
-            );
-        }
+        pipes.for_each(|(setting, _)| occasion.announce_pipe(setting));
 
         let next = reloaded(&self.in_force, &self.settings, &mut self.pipes.clone());
         let is_unchanged = next.is_equivalent(&self.in_force);

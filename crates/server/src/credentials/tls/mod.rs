@@ -2,6 +2,7 @@
 
 pub(super) mod certificate;
 pub(super) mod client;
+pub(super) mod error;
 mod identity;
 pub(crate) mod peer;
 mod peer_verifier;

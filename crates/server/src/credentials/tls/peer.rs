@@ -26,8 +26,10 @@ const AS_CLIENT: Side = (Presenter::Client, "clientAuth");
 const AS_SERVER: Side = (Presenter::Server, "serverAuth");
 
 pub(crate) struct PeerTls {
-    server: Arc<ServerConfig>,
-    client: Arc<ClientConfig>,
+    /// The configuration for incoming connections.
+    pub(crate) server: Arc<ServerConfig>,
+    /// The configuration for outgoing connections.
+    pub(crate) client: Arc<ClientConfig>,
 }
 
 impl PeerTls {
@@ -63,16 +65,6 @@ impl PeerTls {
 
         let value = Self { server: Arc::new(server), client: Arc::new(client) };
         Ok(Loaded::new(value, certificate))
-    }
-
-    /// The configuration for incoming connections.
-    pub(crate) fn server(&self) -> Arc<ServerConfig> {
-        Arc::clone(&self.server)
-    }
-
-    /// The configuration for outgoing connections.
-    pub(crate) fn client(&self) -> Arc<ClientConfig> {
-        Arc::clone(&self.client)
     }
 }
 

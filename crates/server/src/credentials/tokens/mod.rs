@@ -170,7 +170,7 @@ impl Tokens {
 
     /// Returns a line with the rights of each application and operator, for `check`. Not for the
     /// status, where every operator could read the prefixes.
-    pub(super) fn describe_rights(&self) -> Vec<String> {
+    pub(crate) fn describe_rights(&self) -> Vec<String> {
         let describe = |role: &Role| {
             let count = self.count(|other| other.is(role));
             match role {

@@ -35,26 +35,16 @@ pub(crate) struct TokenSettings {
 
 impl TokenSettings {
     pub(crate) fn new(settings: &Settings) -> Self {
+        let Settings { token, token_file, operator_token_file, .. } = settings;
+        let Settings { peer_token: peer, peer_token_file: peer_file, .. } = settings;
         let is_reachable = settings.is_reachable();
         let mut listings = Vec::new();
         let mut faults = Vec::new();
 
-        for (role, [variable, setting], (token, path)) in [
-            (
-                Role::Client,
-                ["TICKETING_TOKEN", "TICKETING_TOKEN_FILE"],
-                (&settings.token, &settings.token_file),
-            ),
-            (
-                Role::Operator,
-                ["", "TICKETING_OPERATOR_TOKEN_FILE"],
-                (&None, &settings.operator_token_file),
-            ),
-            (
-                Role::Peer,
-                ["TICKETING_PEER_TOKEN", "TICKETING_PEER_TOKEN_FILE"],
-                (&settings.peer_token, &settings.peer_token_file),
-            ),
+        for (role, variable, setting, token, path) in [
+            (Role::Client, "TICKETING_TOKEN", "TICKETING_TOKEN_FILE", token, token_file),
+            (Role::Operator, "", "TICKETING_OPERATOR_TOKEN_FILE", &None, operator_token_file),
+            (Role::Peer, "TICKETING_PEER_TOKEN", "TICKETING_PEER_TOKEN_FILE", peer, peer_file),
         ] {
             let listing = TokenListing {
                 role,
@@ -99,8 +89,8 @@ pub(crate) struct Roster {
     /// The last valid rights file, without the lines that invalid ones have deleted since.
     rights: Option<RightsFile>,
     deletions: Deletions,
-    /// The tokens that a file would give a second role, each with the role that it had. If a mistake
-    /// in another file takes that role away, the token must not get the second one instead.
+    /// The tokens that a file would give a second role, each with the role that it had. If a
+    /// mistake in another file takes that role away, the token must not get the second instead.
     disputed: Vec<Form>,
     /// The mistakes come first.
     pub(crate) faults: Vec<Fault>,

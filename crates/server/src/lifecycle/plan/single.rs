@@ -45,8 +45,8 @@ pub(crate) struct Facts {
 }
 
 impl Facts {
-    /// Whether the plan depends on a log that the server won't resume. Only a new log can begin with
-    /// a later cluster's tokens, and wait for its leases.
+    /// Whether the plan depends on a log that the server won't resume. Only a new log can begin
+    /// with a later cluster's tokens, and wait for its leases.
     pub(crate) fn needs_log(&self) -> bool {
         let is_in_log = self.record.as_ref().is_some_and(|run| run.end == RunEnd::InLog);
         is_in_log && (self.discards_locks || self.cluster.is_some())

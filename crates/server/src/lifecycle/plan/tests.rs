@@ -165,8 +165,8 @@ fn a_log_that_is_not_resumed_is_covered_and_leaves_no_token_ahead_of_the_clock()
                 false => Logged { token: CLOCK_TOKEN, time_left: Some(lease) },
             };
 
-            let mut facts =
-                Facts { discards_locks, cluster: cluster.clone(), ..facts(&choice, record, Some(log)) };
+            let found = facts(&choice, record, Some(log));
+            let mut facts = Facts { discards_locks, cluster: cluster.clone(), ..found };
             facts.log = facts.needs_log().then_some(log);
             let plan = match decide(facts) {
                 Ok(plan) if plan.previous.end != RunEnd::InLog => plan,

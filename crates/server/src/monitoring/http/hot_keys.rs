@@ -101,8 +101,11 @@ impl HotKeys {
                     let are_standbys = has_only_standbys(&state, table, now);
                     found.add_queue(&state, are_standbys, describe);
                     if state.holder.is_none() && !are_standbys {
-                        let blocker = table.blocker_of(state.key, now);
-                        found.add_free_key(blocker.as_ref().and_then(held_ms), describe);
+                        let held_ms = table.blocker_of(state.key, now).as_ref().and_then(held_ms);
+                        let oldest = found.blocked_free_key.as_ref();
+                        if held_ms > oldest.and_then(|hot| Some(hot.blocker.as_ref()?.held_ms)) {
+                            found.blocked_free_key = Some(describe());
+                        }
                     }
                 };
                 table.visit_lines(from, ADMIN_STEP_COUNT_PER_TURN, now, visit)
@@ -135,13 +138,6 @@ impl HotKeys {
         if rank < PAGE_KEY_COUNT_MAX {
             self.longest_lines.insert(rank, describe());
             self.longest_lines.truncate(PAGE_KEY_COUNT_MAX);
-        }
-    }
-
-    fn add_free_key(&mut self, blocked_ms: Option<u64>, describe: impl FnOnce() -> HotKey) {
-        let oldest = self.blocked_free_key.as_ref().and_then(|hot| hot.blocker.as_ref());
-        if blocked_ms > oldest.map(|blocker| blocker.held_ms) {
-            self.blocked_free_key = Some(describe());
         }
     }
 

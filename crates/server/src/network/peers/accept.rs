@@ -130,7 +130,7 @@ async fn authenticate(
             // Lift the limit on unauthenticated input, because peer certificates may be large.
             // rustls still limits their size, and the number of handshakes is limited too.
             socket.lift_allowance();
-            Box::new(tls::accept(config.server(), socket, &peers.threads, place, 1).await?)
+            Box::new(tls::accept(config.server.clone(), socket, &peers.threads, place, 1).await?)
         }
     };
     let hello = place.wait(handshake::accept(peers, &mut *stream)).await??;

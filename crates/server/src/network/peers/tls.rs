@@ -22,7 +22,7 @@ pub(super) async fn connect(
     let name = ServerName::try_from(host(address).to_owned())
         .map_err(|_| io::Error::new(io::ErrorKind::InvalidInput, "no host to verify"))?;
     let source = stream.peer_addr()?.into();
-    let connect = TlsConnector::from(tls.client()).connect(name, stream);
+    let connect = TlsConnector::from(tls.client.clone()).connect(name, stream);
     Offloaded::new(connect).complete(threads, source).await
 }
 
