@@ -22,7 +22,7 @@ use tokens::Tokens;
 pub(crate) use from_settings::{client_tls, peer_tls};
 pub(crate) use read_file::ReadFile;
 pub(crate) use reload::files::CredentialFiles;
-pub(crate) use reload::{CredentialFacts, CredentialStatus, PACE, Reload};
+pub(crate) use reload::{CredentialFacts, CredentialStatus, Reload};
 pub(crate) use tls::certificate::Certificate;
 pub(crate) use tls::error::TlsError;
 pub(crate) use tokens::OperatorLogin;

@@ -4,28 +4,30 @@
 
 use super::state_choice::StateChoice;
 use crate::config::{OnMissingState, Settings};
+use crate::network::transport::listener::overlap;
 use crate::storage::default_place;
 use crate::storage::directory::{Origin, check_state_dir};
 use crate::storage::foreign::ForeignLocks;
 use crate::storage::single::{Predecessor, RunEnd, StateDir, read_record};
 use std::error::Error;
 use std::fs;
-use std::net::{Ipv6Addr, SocketAddr};
+use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::path::Path;
 
-/// Must be called before the server's first grant. Nodes, and servers that are set up for tests,
-/// leave the records alone.
+/// Must be called before the server's first grant. Nodes, servers for tests, and those that use a
+/// default directory themselves leave the records alone.
 pub(super) fn outdate(settings: &Settings, choice: &StateChoice) {
     let is_for_tests = choice.directory.is_none() && choice.on_missing == OnMissingState::Grant;
-    if is_for_tests || settings.is_dev || settings.cluster_id.is_some() {
+    if is_for_tests || settings.cluster_id.is_some() || choice.origin == Origin::Default {
         return;
     }
 
-    let on_loopback = |address: &SocketAddr| match address.ip() == Ipv6Addr::UNSPECIFIED {
-        true => SocketAddr::new(Ipv6Addr::LOCALHOST.into(), address.port()),
-        false => *address,
-    };
-    let addresses = settings.listen.iter().map(on_loopback);
+    // A record is named after its server's first address, and that server may have had both.
+    let addresses = settings.listen.iter().flat_map(|&own| {
+        let both = [Ipv4Addr::LOCALHOST.into(), Ipv6Addr::LOCALHOST.into()];
+        let both = both.map(|ip| SocketAddr::new(ip, own.port()));
+        if both.iter().any(|it| overlap(*it, own)) { both.to_vec() } else { vec![own] }
+    });
     let paths = addresses.filter_map(|address| default_place::state_directory(&address));
     for path in paths.filter(|path| !StateDir::is_new(path)) {
         // That fails if the directory is in use, not private or unreadable, which stops no start.

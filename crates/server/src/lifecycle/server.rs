@@ -9,10 +9,12 @@ use crate::admin::server::Admin;
 use crate::admin::server::remote::{self, Operators};
 use crate::clock::Clock;
 use crate::config::Settings;
-use crate::credentials::{ClientCredentials, CredentialFiles, PACE, Reload, client_tls};
+use crate::credentials::{ClientCredentials, CredentialFiles, Reload, client_tls};
 use crate::driver::outcomes::{self, Outcome};
 use crate::driver::{Shared, most_keys};
-use crate::limits::{HANDSHAKE_TIME_MAX, LINGER_TIME_MAX};
+use crate::limits::{
+    CREDENTIAL_CHECK_PAUSE, CREDENTIAL_READ_TIME_MAX, HANDSHAKE_TIME_MAX, LINGER_TIME_MAX,
+};
 use crate::log_targets;
 use crate::monitoring::drains::DrainLog;
 use crate::monitoring::grants::GrantLogger;
@@ -233,7 +235,7 @@ impl Server {
         if let Some(admin) = admin {
             workers.spawn(admin.serve(Arc::clone(&shared), reload.status()));
         }
-        workers.spawn(reload.run(PACE));
+        workers.spawn(reload.run(CREDENTIAL_CHECK_PAUSE, CREDENTIAL_READ_TIME_MAX));
 
         let (end, stopping) = role.serve(&shared, &mut workers, stop).await;
         let Counters { sessions, in_flight, granted, expired, reclaimed, .. } = shared.counters();
@@ -270,7 +272,7 @@ impl fmt::Display for Server {
             f,
             "ticketing-server listening on {} mode={mode} auth={} tls={}",
             addresses.join(","),
-            on_off(self.acceptor.credentials.tokens().is_required()),
+            on_off(self.acceptor.credentials.tokens().is_required),
             on_off(self.acceptor.credentials.tls().is_some())
         )?;
 

@@ -86,7 +86,7 @@ test("the waiters are shown with the number of locks", async () => {
 
 test("the row of a free key says what it is waiting for", async () => {
   await answer({ longest_lines: [FREE_KEY] });
-  await shows(card(page, "Longest lines").getByRole("row", { name: "order-1" }), /a set that is waiting for “leader”.*free/s);
+  await shows(card(page, "Longest lines").getByRole("row", { name: "order-1" }), /also waiting for “leader”.*free/s);
 });
 
 test("busy keys are among the events, in the order of time", async () => {
@@ -124,7 +124,7 @@ for (const [name, changes, title, text] of [
     "A holder is blocking others",
     /order-1/,
   ],
-  ["a free key behind a standby's set", { ...STANDBYS, blocked_free_key: FREE_KEY }, "A holder is blocking others", /“leader”.* 1 min.*“order-1”/],
+  ["a free key behind a standby's set", { ...STANDBYS, blocked_free_key: FREE_KEY }, "A holder is blocking others", /“order-1” is free.*“leader”.* 1 min/],
   ["a free key behind a new holder", { blocked_free_key: { ...FREE_KEY, blocker: { key: "leader", held_ms: 9 } } }, "All is well"],
   ["a fresh certificate", { certificates: [certificate(8 * 86_400)] }, "All is well"],
   ["a restart", { ready: false, waiting_for: "the leases, 3.0 s", faults: ["full"] }, "Not ready", /the leases, 3.0 s.\nFull/],

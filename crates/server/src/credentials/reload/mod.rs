@@ -8,7 +8,6 @@ use super::Current;
 use super::tokens::Tokens;
 use super::tokens::usage::Usage;
 use crate::clock::unix_milliseconds;
-use crate::limits::{CREDENTIAL_CHECK_PAUSE, CREDENTIAL_READ_TIME_MAX};
 use crate::log_targets;
 use files::CredentialFiles;
 use std::io;
@@ -20,10 +19,6 @@ use ticketing_engine::requests::access::logins::Login;
 use tokio::sync::{Notify, oneshot};
 use tokio::time;
 use tracing::{error, info};
-
-/// The reload timing used outside tests.
-pub(crate) const PACE: Pace =
-    Pace { check_pause: CREDENTIAL_CHECK_PAUSE, read_time_max: CREDENTIAL_READ_TIME_MAX };
 
 /// Why files are read again.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -43,13 +38,6 @@ impl Occasion {
             info!(target: log_targets::CREDENTIAL_FILES, "{setting}: {reason}");
         }
     }
-}
-
-/// How often files are checked, and how long a check may take before the disk is reported as hung.
-#[derive(Clone, Copy)]
-pub(crate) struct Pace {
-    pub(crate) check_pause: Duration,
-    pub(crate) read_time_max: Duration,
 }
 
 /// Reloads the credential files on a dedicated thread, so that a hung disk blocks nothing else.
@@ -122,8 +110,9 @@ impl Reload {
         move || requested.notify_one()
     }
 
-    /// Asks the reader thread to check the files, periodically and on request. Never returns.
-    pub(crate) async fn run(self, pace: Pace) {
+    /// Asks the reader thread to check the files, after each `check_pause` and on request. A check
+    /// that takes longer than `read_time_max` means that the disk hangs. Never returns.
+    pub(crate) async fn run(self, check_pause: Duration, read_time_max: Duration) {
         let Self { requested, status, checks } = self;
         let Some(checks) = checks else {
             loop {
@@ -138,13 +127,13 @@ impl Reload {
         loop {
             let occasion = tokio::select! {
                 () = requested.notified() => Occasion::Request,
-                () = time::sleep(pace.check_pause) => Occasion::Routine,
+                () = time::sleep(check_pause) => Occasion::Routine,
             };
 
             let (answer, mut checked) = oneshot::channel();
             // Sending can't fail, because the reader thread keeps running while this sender exists.
             let _ = checks.send((occasion, answer));
-            if time::timeout(pace.read_time_max, &mut checked).await.is_err() {
+            if time::timeout(read_time_max, &mut checked).await.is_err() {
                 error!(
                     target: log_targets::CREDENTIAL_RELOAD,
                     "the disk with the token and certificate files is not responding; what was \
@@ -192,15 +181,14 @@ mod tests {
     use super::*;
     use std::fs;
 
-    const FAST: Pace =
-        Pace { check_pause: Duration::from_millis(1), read_time_max: Duration::from_millis(1) };
+    const FAST: Duration = Duration::from_millis(1);
     /// Much longer than any step takes, even on a busy machine.
     const PATIENCE: Duration = Duration::from_secs(30);
 
     async fn until(what: &str, condition: impl Fn() -> bool) {
         let holds = async {
             while !condition() {
-                time::sleep(FAST.check_pause).await;
+                time::sleep(FAST).await;
             }
         };
         time::timeout(PATIENCE, holds).await.expect(what);
@@ -229,7 +217,7 @@ mod tests {
         make_pipe(path("pipe").as_ref());
         fs::write(path("new"), path("pipe")).expect("written");
         fs::rename(path("new"), path("file")).expect("replaced");
-        let running = tokio::spawn(reload.run(FAST));
+        let running = tokio::spawn(reload.run(FAST, FAST));
         until("a report", || status.facts().faults.concat().contains("the disk")).await;
         assert_eq!(*current.get(), "one");
 

@@ -90,7 +90,7 @@ impl TokenWatch {
         for fault in &self.in_force.faults {
             error!(
                 target: log_targets::CREDENTIAL_FILES,
-                "{fault}. What was read before stays in force only while the file still lists \
+                "{fault}. What was read before stays in force, unless the file still revokes \
                  it; `status` counts the tokens in use"
             );
         }

@@ -1,5 +1,6 @@
 //! Why a token file or the rights file can't be used, and what that means for a start or a reload.
 
+use super::Role;
 use ticketing_auth::{decode, trimmed_lines};
 
 /// The bytes of a file, or why it can't be read.
@@ -11,6 +12,8 @@ pub(crate) type Content = Result<Vec<u8>, String>;
 pub struct Fault {
     pub(super) kind: FaultKind,
     pub(crate) text: String,
+    /// The role whose token file can't be used. `None` for any other fault.
+    pub(super) role: Option<Role>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -25,7 +28,7 @@ pub(super) enum FaultKind {
 
 impl Fault {
     pub(super) const fn mistake(text: String) -> Self {
-        Self { kind: FaultKind::Mistake, text }
+        Self { kind: FaultKind::Mistake, text, role: None }
     }
 
     /// Whether only an edit can help. The other faults may just last until a disk is mounted or a

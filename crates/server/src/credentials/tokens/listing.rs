@@ -119,15 +119,13 @@ impl TokenListing {
         // Even on loopback, an error page must not take the place of the tokens.
         let is_replaced =
             earlier.is_some_and(|old| !list.tokens().iter().any(|it| old.contains(it)));
-        if let Some(fault) = list.guessable().filter(|_| is_reachable || is_replaced) {
-            return Err(fault.into());
-        }
-
-        match list.tokens().iter().find(|token| token.has_several_words()) {
-            None => Ok(list),
-            Some(token) => Err(self.describe(&format!(
-                "has several words on line {}, but a token must be one word; begin a remark's line \
-                 with #, or if clients use all these words, rotate to a random token",
+        let wordy = list.tokens().iter().find(|token| token.has_several_words());
+        match (list.guessable(), wordy) {
+            (Some(fault), _) if is_reachable || is_replaced || wordy.is_some() => Err(fault.into()),
+            (_, None) => Ok(list),
+            (_, Some(token)) => Err(self.describe(&format!(
+                "has several words on line {}, but a token must be one word; to revoke it, delete \
+                 the line. Put remarks on lines that begin with #, and replace a passphrase",
                 token.line()
             ))),
         }

@@ -97,16 +97,12 @@ pub(crate) struct Tokens {
     /// The applications and operators of the rights file, also those that have no token.
     pub(super) named: Vec<Role>,
     /// Whether clients must authenticate. The settings decide that, whatever tokens are left.
-    pub(super) is_required: bool,
+    pub(crate) is_required: bool,
     /// Whether to accept any proof, as if the client had no token. Only set if none is required.
     pub(super) ignores_proofs: bool,
 }
 
 impl Tokens {
-    pub(crate) const fn is_required(&self) -> bool {
-        self.is_required
-    }
-
     /// Returns the login for the client token that produced `proof`, if that token is accepted.
     pub(crate) fn find(&self, message: &[u8], proof: &[u8; PROOF_SIZE_BYTES]) -> Option<Login> {
         if self.ignores_proofs {

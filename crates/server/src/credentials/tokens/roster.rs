@@ -90,7 +90,7 @@ pub(crate) struct Roster {
     rights: Option<RightsFile>,
     deletions: Deletions,
     /// The tokens that a file would give a second role, each with the role that it had. If a
-    /// mistake in another file takes that role away, the token must not get the second instead.
+    /// mistake in the file of that role takes it away, the token must not get the second.
     disputed: Vec<Form>,
     /// The mistakes come first.
     pub(crate) faults: Vec<Fault>,
@@ -164,7 +164,7 @@ impl Roster {
             }
             Err(text) => {
                 let kind = FaultKind::of(content);
-                self.faults.push(Fault { kind, text });
+                self.faults.push(Fault { kind, text, role: None });
                 if let (Some(rights), Ok(bytes)) = (&mut self.rights, content)
                     && kind != FaultKind::Empty
                 {
@@ -203,9 +203,10 @@ impl Roster {
 
         if let Err(text) = parsed {
             let kind = FaultKind::of(&content);
+            let role = Some(listing.role.clone());
             match listing.revocation(kind, &text) {
                 Some(warning) => self.warnings.push(listing.message(&warning)),
-                None => self.faults.push(Fault { kind, text: listing.message(&text) }),
+                None => self.faults.push(Fault { kind, text: listing.message(&text), role }),
             }
         }
         self.listings.push(listing);
@@ -218,7 +219,9 @@ impl Roster {
         let excess = check_token_count(self.tokens.count(is_named)).err();
         // If the peers' file is refused, the node may keep tokens that the file no longer lists.
         let peers = before.tokens.forms.iter().filter(|form| form.role == Role::Peer);
-        let disputed = before.disputed.iter().filter(|_| !self.faults.is_empty());
+        let disputed = before.disputed.iter().filter(|Form { role, .. }| {
+            self.faults.iter().any(|it| it.role.as_ref().map_or(is_named(role), |it| it.is(role)))
+        });
         let claims = Vec::from_iter(self.tokens.forms.iter().chain(peers).chain(disputed));
 
         let mut refusals = Vec::new();

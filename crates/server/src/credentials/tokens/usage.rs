@@ -21,7 +21,7 @@ pub(crate) struct Usage {
 
 impl Usage {
     pub(crate) fn new(tokens: &Tokens, logins: &[(Login, u32)]) -> Self {
-        let mut usage = Self { has_tokens: tokens.is_required(), ..Self::default() };
+        let mut usage = Self { has_tokens: tokens.is_required, ..Self::default() };
         for form in &tokens.forms {
             match &form.role {
                 Role::Client => usage.count("", &form.place, 0),

@@ -69,9 +69,8 @@ impl Facts {
         // Without a valid `state` file, the log may be outdated too.
         let is_current = recorded > 0 && !self.discards_locks;
         Some(match (time_left.filter(|_| is_current), token.max(recorded)) {
-            (Some(time_left), newest) => {
-                let mut run =
-                    Predecessor::crashed(lease_seconds_for(time_left).min(LEASE_SECONDS_MAX));
+            (Some(left), newest) => {
+                let mut run = Predecessor::crashed(lease_seconds_for(left).min(LEASE_SECONDS_MAX));
                 run.persisted.token_ceiling = newest;
                 run
             }

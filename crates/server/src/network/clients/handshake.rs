@@ -233,7 +233,7 @@ impl ClientAcceptor {
     fn expected(&self) -> Expected {
         Expected {
             has_tls: self.credentials.tls().is_some(),
-            has_token: self.credentials.tokens().is_required(),
+            has_token: self.credentials.tokens().is_required,
             has_operator_token: self.credentials.tokens().has_operator(),
             is_cluster: self.mode != Mode::Single,
         }

@@ -111,8 +111,7 @@ fn reports(text: &str) -> [String; 3] {
     let home = TempDir::new().expect("a directory");
     let path = |name| home.path().join(name).display().to_string();
     let (file, log, socket) = (path("a.env"), path("log"), path("admin"));
-    let pem = "-----BEGIN PRIVATE KEY-----\ns3cr3t0123456789+/ABC\n-----END PRIVATE KEY-----\n";
-    fs::write(path("key.pem"), pem).expect("written");
+    fs::write(path("token"), "/run/secrets/s3cr3t\n").expect("written");
     fs::write(&file, text.replace("HOME/", &path(""))).expect("written");
     let arguments = ["--env-file", &file, "--admin-socket", &socket, "--on-missing-state=grant"];
     let checked = run(&[&["check", "--listen", "127.0.0.1:0"], &arguments[..]].concat(), &[]);
@@ -132,7 +131,7 @@ fn on_loopback_text_that_is_no_secret_is_warned_of_in_the_log_the_check_and_the_
         ("TICKETING_TOKEN=`openssl rand -hex 32`", token),
         ("TICKETING_TOKEN=\"s3cr3t-shop-${SECRET}\"", token),
         ("TICKETING_STATE_DIR=HOME/${NODE}", "a.env, line 2: TICKETING_STATE_DIR: the path "),
-        ("TICKETING_TOKEN_FILE=HOME/key.pem", "key.pem: line 1: this looks like a PEM file"),
+        ("TICKETING_TOKEN_FILE=HOME/token", "token: line 1: the token looks like a path"),
         ("TICKETING_TOKEN='${SECRET_OF_THE_SHOP}'", token),
         ("TICKETING_DURABLE", "a.env, line 2: TICKETING_DURABLE has no value"),
     ] {

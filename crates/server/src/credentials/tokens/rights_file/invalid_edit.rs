@@ -9,8 +9,8 @@ pub(super) fn owned_lines(text: &str) -> Vec<(String, String)> {
     let mut owner = "";
     let own = |words: Vec<_>| {
         match words[..] {
-            ["application", name, ..] => owner = name,
-            ["operator", ..] => owner = "",
+            ["application", name] => owner = name,
+            ["application" | "operator", ..] => owner = "",
             _ => {}
         }
         (owner.to_owned(), words.join(" "))
@@ -26,8 +26,10 @@ impl RightsFile {
         let stays = |number: usize| edited.contains(&self.lines[number - 1]);
 
         for section in &mut self.sections {
-            section.tokens.retain(|(line, _)| stays(*line));
             section.prefixes.retain(|(line, _)| stays(*line));
+            // Open connections lose a prefix at once, but a token only after the grace period. So a
+            // typo in an application's only prefix leaves time to save its long holds.
+            section.tokens.retain(|(line, _)| stays(*line) && !section.prefixes.is_empty());
         }
         self.operators.retain(|operator| stays(operator.line));
     }

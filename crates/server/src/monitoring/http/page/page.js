@@ -52,6 +52,7 @@ function clock(unixMs) {
 /** Spells out characters that are invisible or reorder the text around them. */
 const visible = (key) => key.replace(/[\p{C}\p{Z}\p{DI}]/gu, (character) => `\\u{${character.codePointAt(0).toString(16)}}`);
 const keyName = ({ key }, hidden = "one key") => (key === null ? hidden : `“${visible(key)}”`);
+const firstWaiter = (blocker) => `Its first waiter is also waiting for ${keyName(blocker, "another key")}`;
 
 // Samples
 
@@ -142,10 +143,12 @@ function* trafficFindings(live) {
     yield warning("Requests are being refused", `${counted(refusals, "refusal")} ${lately}: a limit was reached.`);
   const blocked = [...live.longest_lines, ...live.oldest_holders, live.blocked_free_key ?? {}].find(isBlocking);
   if (blocked) {
-    const held = blocked.blocker ?? blocked;
-    const text = `The holder of ${keyName(held)} has had it for ${milliseconds(held.held_ms)}`;
-    const place = blocked.blocker ? ` for ${keyName(blocked, "another key")}, where a set that is waiting for that holder comes first` : "";
-    yield warning("A holder is blocking others", `${text}, with ${counted(blocked.waiters, "waiter")} in line${place}.`);
+    const { blocker, held_ms } = blocked;
+    const waiters = counted(blocked.waiters, "waiter");
+    const text = blocker
+      ? `${keyName(blocked, "One key")} is free, but has ${waiters}. ${firstWaiter(blocker)}, which has been held for ${milliseconds(blocker.held_ms)}.`
+      : `The holder of ${keyName(blocked)} has had it for ${milliseconds(held_ms)}, with ${waiters} in line.`;
+    yield warning("A holder is blocking others", text);
   }
   // A standby's round is longer than the verdict's span, so it explains one timeout at most.
   // Many standbys can therefore hide a few timeouts of other callers.
@@ -388,7 +391,7 @@ function showKeys(card, lines, count, textForNone) {
     level: isBlocking(line) ? "warning" : "unknown",
     // No key contains a space, so none can look like this.
     key: line.key === null ? "name hidden" : visible(line.key),
-    name: line.blocker ? `Kept for a set that is waiting for ${keyName(line.blocker, "another key")}` : clientName(line),
+    name: line.blocker ? firstWaiter(line.blocker) : clientName(line),
     client: withApplication(line, line.client),
     next: nextWaiter(line.first_waiter ?? {}),
     waiters: number(line.waiters),
