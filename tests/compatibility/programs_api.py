@@ -22,7 +22,7 @@ PATIENCE_SECONDS = 60
 POLL_SECONDS = 0.05
 CRATES = Path(__file__).resolve().parents[2] / "crates"
 SERVER, CLIENT = "ticketing-server", "ticketing"
-TOKEN = "a token for this listing"
+TOKEN = "a-token-for-this-listing"
 # A loopback host of this process alone, so that no other takes its free ports.
 HOST = socket.inet_ntoa(((127 << 24) + (1 << 23) + getpid()).to_bytes(4, "big"))
 # What the help does not show.

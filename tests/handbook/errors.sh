@@ -92,7 +92,7 @@ touch enough
 crash_server
 
 # Give up: the server requires a token that the program does not have.
-echo "the token of this test" >token
+echo the-token-of-this-test >token
 start_server --token-file token
 start_program "$@"
 if wait "$program" || grep "^sold" said; then

@@ -77,8 +77,7 @@ function typical(samples, field) {
 const bad = (title, text) => ({ level: "bad", title, text });
 const warning = (title, text) => ({ level: "warning", title, text });
 
-const isBlocking = (line) =>
-  line.waiters > 0 && !line.has_only_standbys && (line.blocker ?? line).held_ms >= WARNING_BLOCKING_MS;
+const isBlocking = (line) => line.waiters > 0 && !line.has_only_standbys && (line.blocker ?? line).held_ms >= WARNING_BLOCKING_MS;
 const isVoter = (node) => ["leader", "follower", "candidate"].includes(node.role);
 const isJoining = (node) => ["learner", "joining"].includes(node.role);
 const isLagging = (node) => isVoter(node) && node.lag_entries >= WARNING_LAG_ENTRIES;
