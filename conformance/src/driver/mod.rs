@@ -19,7 +19,9 @@ use tokio::task::JoinHandle;
 
 const STOP_POLL: Duration = Duration::from_millis(5);
 /// What precedes the key in the warning of a long wait.
-const WARNING: &str = "still waiting for \"";
+pub(crate) const WAIT_WARNING: &str = "still waiting for \"";
+/// What precedes the key in the line about a lock that was lost under a block.
+pub(crate) const LOSS_WARNING: &str = "the lock on \"";
 
 pub(crate) struct Driver {
     /// The command that has started it, and its directory.
@@ -38,7 +40,7 @@ struct Shared {
     stray: Mutex<Vec<String>>,
     /// The last lines of stderr.
     log: Mutex<VecDeque<String>>,
-    /// The lines of stderr that warn of a long wait.
+    /// The lines of stderr that warn of a long wait or a lost lock.
     warnings: Mutex<Vec<Outcome>>,
     /// Commands and outcomes of each running scenario, by tag prefix.
     transcripts: Mutex<HashMap<String, Vec<String>>>,
@@ -166,9 +168,9 @@ impl Driver {
         self.shared.log_tail()
     }
 
-    /// Returns the warnings of long waits for keys that begin with this text.
-    pub(crate) fn warnings(&self, key: &str) -> Vec<Outcome> {
-        let (warnings, start) = (lock(&self.shared.warnings), format!("{WARNING}{key}"));
+    /// Returns the warnings of one kind for keys that begin with this text.
+    pub(crate) fn warnings(&self, kind: &str, key: &str) -> Vec<Outcome> {
+        let (warnings, start) = (lock(&self.shared.warnings), format!("{kind}{key}"));
         warnings.iter().filter(|line| line.text.contains(&start)).cloned().collect()
     }
 
@@ -308,7 +310,7 @@ async fn read_outcomes(stdout: impl AsyncRead + Unpin, shared: Arc<Shared>) {
 async fn read_log(stderr: impl AsyncRead + Unpin, shared: Arc<Shared>) {
     let mut lines = BufReader::new(stderr).lines();
     while let Ok(Some(line)) = lines.next_line().await {
-        if line.contains(WARNING) {
+        if line.contains(WAIT_WARNING) || line.contains(LOSS_WARNING) {
             lock(&shared.warnings).push(Outcome { text: line.clone(), at: clock::now() });
         }
         let mut log = lock(&shared.log);

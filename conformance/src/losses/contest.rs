@@ -7,6 +7,7 @@ use crate::driver::registry::Language;
 use crate::driver::{Outcome, Pending};
 use crate::failure::{Check, fail, hex};
 use crate::limits::DELAY_COUNT_MAX;
+use crate::scenarios::block::WITHOUT_BLOCKS;
 use crate::suite::scenario::{Broker, one_of};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -22,9 +23,6 @@ const WAIT: Duration = Duration::from_secs(60);
 /// Longer than the whole test, so that a lock that is left to its lease is noticed.
 const LEASE_SECONDS: u32 = 250;
 
-/// The clients whose blocks fail if their release shows that the lock was lost.
-const LANGUAGES_WITH_BLOCKS: [&str; 6] =
-    ["csharp", "java", "javascript", "python", "python-blocking", "ruby"];
 /// The work of a block is short, so that faults often hit its release.
 const BLOCK_WORK_MILLISECONDS: u64 = 2;
 
@@ -56,11 +54,11 @@ impl Contest {
     /// Lets these clients compete for another key.
     pub(super) fn add(&mut self, key: Key, clients: impl Iterator<Item = (String, Broker)>) {
         let key = Arc::new(key);
-        let mut with_blocks = Vec::from(LANGUAGES_WITH_BLOCKS);
+        let mut skipped = Vec::from_iter(WITHOUT_BLOCKS.iter().map(ToString::to_string));
         for (client, broker) in clients {
             // A short lease may end during an outage, which rightly fails a block.
-            if key.lease_seconds == LEASE_SECONDS && with_blocks.contains(&&*client) {
-                with_blocks.retain(|language| *language != client);
+            if key.lease_seconds == LEASE_SECONDS && !skipped.contains(&client) {
+                skipped.push(client.clone());
                 let count = Arc::clone(&self.block_count);
                 self.callers.spawn(run_blocks(
                     client.clone(),

@@ -198,9 +198,14 @@ async fn refusal_explained(context: TestContext, token: &'static str) -> Check {
     Ok(())
 }
 
-pub(super) async fn refuse_token(conn: &mut Conn, server: &MockServer) -> Check {
+/// Checks that the client proves the server's token, and leaves the verdict to the caller.
+pub(super) async fn ask_for_proof(conn: &mut Conn, server: &MockServer) -> Check {
     conn.write(&server.identity.hello(0, &NONCE)).await?;
-    take_proof(server, conn).await?;
+    take_proof(server, conn).await
+}
+
+pub(super) async fn refuse_token(conn: &mut Conn, server: &MockServer) -> Check {
+    ask_for_proof(conn, server).await?;
     conn.write(&[0]).await?;
     conn.closed_by_client(STEP_LIMIT).await.map(drop)
 }
@@ -266,7 +271,7 @@ async fn take_proof_of(server: &MockServer, conn: &mut Conn, slot: usize) -> Che
 }
 
 /// Completes all further handshakes, and checks that the client works.
-async fn recovers(server: &mut MockServer, broker: &Broker) -> Check {
+pub(super) async fn recovers(server: &mut MockServer, broker: &Broker) -> Check {
     server.connected(server.identity.connection_count()).await?;
     broker.ready().await?;
     broker.acquire_and_release(server).await

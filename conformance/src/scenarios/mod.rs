@@ -2,6 +2,7 @@
 
 mod back_off;
 mod back_to_leader;
+pub(crate) mod block;
 mod client_name;
 mod close;
 mod correlation;
@@ -25,6 +26,7 @@ mod retry;
 mod routing;
 mod silence;
 mod tls;
+mod token_file;
 mod unwanted;
 mod wait;
 mod withdraw;
@@ -40,6 +42,7 @@ use std::time::{Duration, Instant};
 pub(crate) fn all(vectors: &Vectors) -> Vec<Scenario> {
     [
         handshake::scenarios(vectors),
+        token_file::scenarios(),
         client_name::scenarios(vectors),
         request::scenarios(vectors),
         reply::scenarios(vectors),
@@ -62,6 +65,7 @@ pub(crate) fn all(vectors: &Vectors) -> Vec<Scenario> {
         inputs::scenarios(vectors),
         lease::scenarios(),
         hold::scenarios(),
+        block::scenarios(),
         wait::scenarios(),
         events::scenarios(),
         limits::scenarios(vectors),

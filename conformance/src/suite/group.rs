@@ -6,6 +6,8 @@ use std::fmt;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) enum Group {
     Handshake,
+    /// Reading the token file again.
+    TokenFile,
     /// The name that a client gives itself on each connection.
     ClientName,
     /// The bytes of requests.
@@ -46,6 +48,8 @@ pub(crate) enum Group {
     Lease,
     /// Long holds.
     Hold,
+    /// How a block ends if its lock was lost.
+    Block,
     /// Long waits.
     Wait,
     /// What a broker reports to its listener.
@@ -61,8 +65,9 @@ pub(crate) enum Group {
 
 impl Group {
     /// All groups, in the order of the report.
-    pub(crate) const ALL: [Self; 27] = [
+    pub(crate) const ALL: [Self; 29] = [
         Self::Handshake,
+        Self::TokenFile,
         Self::ClientName,
         Self::Request,
         Self::Reply,
@@ -83,6 +88,7 @@ impl Group {
         Self::Inputs,
         Self::Lease,
         Self::Hold,
+        Self::Block,
         Self::Wait,
         Self::Events,
         Self::Limits,
@@ -99,6 +105,7 @@ impl Group {
     pub(crate) const fn name(self) -> &'static str {
         match self {
             Self::Handshake => "handshake",
+            Self::TokenFile => "token-file",
             Self::ClientName => "client-name",
             Self::Request => "request",
             Self::Reply => "reply",
@@ -119,6 +126,7 @@ impl Group {
             Self::Inputs => "inputs",
             Self::Lease => "lease",
             Self::Hold => "hold",
+            Self::Block => "block",
             Self::Wait => "wait",
             Self::Events => "events",
             Self::Limits => "limits",

@@ -1,6 +1,6 @@
 //! Scenarios. Each tests one behaviour of a client against a mock server.
 
-use crate::driver::{Driver, Outcome, Pending};
+use crate::driver::{Driver, LOSS_WARNING, Outcome, Pending, WAIT_WARNING};
 use crate::failure::{Check, fail, hex};
 use crate::limits::SCENARIO_LIMIT;
 use crate::mock::frame::{Identity, NO_SLOT};
@@ -147,7 +147,12 @@ impl TestContext {
 
     /// The warnings of long waits for [`Self::own_key`].
     pub(crate) fn warnings(&self) -> Vec<Outcome> {
-        self.driver.warnings(&self.own_key())
+        self.driver.warnings(WAIT_WARNING, &self.own_key())
+    }
+
+    /// The lines about a lost lock on [`Self::own_key`].
+    pub(crate) fn losses(&self) -> Vec<Outcome> {
+        self.driver.warnings(LOSS_WARNING, &self.own_key())
     }
 
     /// Sends a command with a new tag.

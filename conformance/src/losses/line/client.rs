@@ -57,6 +57,17 @@ impl Programs {
         self.clients(self.0.len(), target).await
     }
 
+    /// Like [`Self::each`], but only waits for one connection. A URL can't ask for events.
+    pub(super) async fn each_with(&self, url: &str) -> Check<Vec<Client>> {
+        let mut clients = Vec::new();
+        for (language, context) in &self.0 {
+            let broker = context.open(&format!("url={url}")).await?;
+            broker.ready().await?;
+            clients.push(Client { language: language.clone(), broker });
+        }
+        Ok(clients)
+    }
+
     /// Opens brokers of the languages in turn, and waits for all their connections.
     pub(super) async fn clients(&self, count: usize, target: &Target) -> Check<Vec<Client>> {
         let mut clients = Vec::new();

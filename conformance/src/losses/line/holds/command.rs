@@ -24,7 +24,7 @@ pub(super) async fn program() -> Check<PathBuf> {
 }
 
 impl LockCommand {
-    fn start(program: &Path, settings: &[(&str, String)], lease: u32) -> Check<Self> {
+    pub(super) fn start(program: &Path, settings: &[(&str, String)], lease: u32) -> Check<Self> {
         let mut command = Command::new(program);
         command.env_clear().envs(std::env::var_os("PATH").map(|path| ("PATH", path)));
         command.envs(settings.iter().cloned()).args(["lock", COMMAND_LINE]);

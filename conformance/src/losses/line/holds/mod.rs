@@ -2,6 +2,7 @@
 
 mod command;
 mod faults;
+mod rotation;
 mod servers;
 
 use super::client::{Client, LONG_LEASE_SECONDS, Programs, Target};
@@ -42,6 +43,8 @@ pub(super) async fn parts(
         part(&name, survive(Kind::Cluster)),
         part(&format!("{name} at a durable server"), survive(Kind::Single)),
         part("killed holders", killed(all.clone(), doomed, program.clone())),
+        part("rotation in a cluster", rotation::run(all.clone(), program.clone(), 3)),
+        part("rotation at a single server", rotation::run(all.clone(), program.clone(), 1)),
         part("holds at a default server", refused(all.clone(), program.clone(), None)),
     ];
     for server in previous {
