@@ -155,15 +155,15 @@ impl Settings {
             // files by path, so pass the path rather than the content.
             builder = match (&self.token_file, &tokens) {
                 (Some(path), _) => builder.token_file(path),
-                (None, Ok(Some(tokens))) => builder.token_list(tokens),
+                (None, Ok(Some(tokens))) => builder.token_list(tokens, None),
                 (None, _) => builder,
             };
             builder = builder.url_flag(url)?;
         }
 
-        let tokens = match (tokens?, url_token_file) {
+        let tokens = match (tokens?, &url_token_file) {
             (None, Some(path)) => {
-                Some(TokenList::from_file("token_file in the URL", &path).map_err(usage)?)
+                Some(TokenList::from_file("token_file in the URL", path).map_err(usage)?)
             }
             (tokens, _) => tokens,
         };
@@ -171,7 +171,8 @@ impl Settings {
             for warning in tokens.warnings() {
                 messages.say(format_args!("warning: {warning}"));
             }
-            builder = builder.token_list(&tokens);
+            builder = builder
+                .token_list(&tokens, self.token_file.as_deref().or(url_token_file.as_deref()));
         }
         Ok(builder)
     }

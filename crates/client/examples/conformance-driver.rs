@@ -8,7 +8,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::task::{Context, Waker};
 use std::time::{Duration, Instant};
 use ticketing_client::{
-    AcquireOptions, Broker, Error, Event, ReleaseOutcome, Ticket, TicketSet, Tls,
+    AcquireOptions, Broker, BrokerBuilder, Error, Event, ReleaseOutcome, Ticket, TicketSet, Tls,
 };
 use tokio::io::{AsyncBufReadExt, BufReader};
 use tokio::sync::oneshot;
@@ -186,6 +186,22 @@ impl<'a> Options<'a> {
         }
     }
 
+    fn terms(&mut self) -> Result<AcquireOptions, Refusal> {
+        let mut terms = AcquireOptions::new()
+            .wait(Duration::from_millis(self.number("wait_ms")?))
+            .lease(Duration::from_secs(self.number("lease")?));
+        if let Some(millis) = self.optional_number("budget_ms")? {
+            terms = terms.budget(Duration::from_millis(millis));
+        }
+        if let Some(millis) = self.optional_number("wait_max_ms")? {
+            terms = terms.wait_max(Duration::from_millis(millis));
+        }
+        if let Some(seconds) = self.optional_number("hold_max")? {
+            terms = terms.hold_max(Duration::from_secs(seconds));
+        }
+        Ok(terms)
+    }
+
     fn finish(self) -> Result<(), Refusal> {
         if self.0.is_empty() { Ok(()) } else { Err(Refusal::BadCommand) }
     }
@@ -198,6 +214,7 @@ impl Driver {
             "ready" => self.ready(tag, options),
             "acquire" => self.acquire(tag, options, false),
             "acquire-set" => self.acquire(tag, options, true),
+            "block" => self.block(tag, options),
             "cancel" => self.cancel(tag, options),
             "release" => self.release(tag, options),
             "lease-end" => self.lease_end(tag, options),
@@ -217,12 +234,15 @@ impl Driver {
 
     fn open(&self, tag: &str, mut options: Options<'_>) -> Result<(), Refusal> {
         let is_explained = options.is_yes("explain")?;
-        let addresses = options.take("addrs")?.replace("%20", " ").replace("%09", "\t");
-        let mut builder = Broker::builder().addresses(addresses.split(','));
-        // The API derives the mode from the fingerprint.
-        if !matches!(options.take("mode")?, "single" | "cluster") {
-            return Err(Refusal::BadCommand);
-        }
+        let mut builder = match (options.take("url"), options.take("mode")) {
+            (Ok(url), Err(_)) => BrokerBuilder::from_url(url).map_err(|_| Refusal::InvalidInput)?,
+            // The API derives the mode from the fingerprint.
+            (Err(_), Ok("single" | "cluster")) => {
+                let addresses = options.take("addrs")?.replace("%20", " ").replace("%09", "\t");
+                Broker::builder().addresses(addresses.split(','))
+            }
+            _ => return Err(Refusal::BadCommand),
+        };
         if let Ok(text) = options.take("fingerprint") {
             match text.parse() {
                 Ok(fingerprint) => builder = builder.fingerprint(fingerprint),
@@ -301,18 +321,7 @@ impl Driver {
             text if is_set => text.split(',').map(unhex).collect::<Result<_, _>>()?,
             text => vec![unhex(text)?],
         };
-        let mut terms = AcquireOptions::new()
-            .wait(Duration::from_millis(options.number("wait_ms")?))
-            .lease(Duration::from_secs(options.number("lease")?));
-        if let Some(millis) = options.optional_number("budget_ms")? {
-            terms = terms.budget(Duration::from_millis(millis));
-        }
-        if let Some(millis) = options.optional_number("wait_max_ms")? {
-            terms = terms.wait_max(Duration::from_millis(millis));
-        }
-        if let Some(seconds) = options.optional_number("hold_max")? {
-            terms = terms.hold_max(Duration::from_secs(seconds));
-        }
+        let terms = options.terms()?;
         let is_explained = options.is_yes("explain")?;
         let dropped = options.take("drop").ok().map(|tag| self.take_held(tag)).transpose()?;
         options.finish()?;
@@ -350,6 +359,29 @@ impl Driver {
         };
         lock(&self.tickets).insert(tag.to_owned(), Arc::new(held));
         print(tag, &format!("granted token={token} remaining_ms={}", remaining.as_millis()));
+    }
+
+    fn block(&self, tag: &str, mut options: Options<'_>) -> Result<(), Refusal> {
+        let broker = self.broker(&mut options)?;
+        let key = unhex(options.take("key")?)?;
+        let terms = options.terms()?;
+        let work_time = Duration::from_millis(options.number("work_ms")?);
+        let fails = options.is_yes("fail")?;
+        options.finish()?;
+
+        // `None` is the work's own error.
+        let work = async move {
+            tokio::time::sleep(work_time).await;
+            if fails { Err(None::<Error>) } else { Ok(()) }
+        };
+        let tag = tag.to_owned();
+        tokio::spawn(async move {
+            match async { broker.acquire(&key, terms).await?.hold_while(work).await }.await {
+                Ok(()) => print(&tag, "ok"),
+                Err(error) => print(&tag, &error.as_ref().map_or("failed".into(), name)),
+            }
+        });
+        Ok(())
     }
 
     fn cancel(&self, tag: &str, mut options: Options<'_>) -> Result<(), Refusal> {

@@ -44,7 +44,7 @@ impl Environment<'_> {
         match (self.text(VARIABLES.token)?, self.value(VARIABLES.token_file)?) {
             (Some(_), Some(_)) => Err(both(VARIABLES.token, VARIABLES.token_file)),
             (Some(token), None) => match TokenList::from_value(VARIABLES.token, &token) {
-                Ok(tokens) => Ok(Some(TokenSource::Read(tokens.newest_forms()))),
+                Ok(tokens) => Ok(Some(TokenSource::Read(tokens.newest_forms(), None))),
                 Err(error) => Err(Error::invalid(error.to_string())),
             },
             (None, path) => Ok(path.map(|path| TokenSource::File(path.into()))),

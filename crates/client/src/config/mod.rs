@@ -10,4 +10,5 @@ pub(crate) mod options;
 pub(crate) mod settings;
 pub(crate) mod tls;
 pub(crate) mod tls_failure;
+pub(crate) mod token;
 pub(crate) mod url;

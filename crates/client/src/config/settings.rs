@@ -24,7 +24,8 @@ pub(crate) struct Settings {
 #[derive(Clone)]
 pub(crate) enum TokenSource {
     File(PathBuf),
-    Read(Vec<ClientToken>),
+    /// The forms of a token that has already been read, and its file if it has one.
+    Read(Vec<ClientToken>, Option<PathBuf>),
     Value(Result<ClientToken, TokenFault>),
 }
 
@@ -92,7 +93,7 @@ impl TokenSource {
         match (self, other) {
             (Self::File(ours), Self::File(theirs)) => ours == theirs,
             (Self::Value(Ok(ours)), Self::Value(Ok(theirs))) => ours.id() == theirs.id(),
-            (Self::Value(Ok(ours)), Self::Read(theirs)) => {
+            (Self::Value(Ok(ours)), Self::Read(theirs, _)) => {
                 theirs.iter().any(|form| form.id() == ours.id())
             }
             _ => false,

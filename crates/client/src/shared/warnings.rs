@@ -1,10 +1,12 @@
-//! Warns about long waits that are stalled because no server is queueing their requests.
+//! Warns about long waits that are stalled because no server is queueing their requests, and
+//! about lost locks.
 
+use crate::config::keys::Keys;
 use crate::error::Error;
 use crate::limits::{WARNING_DELAY, WARNING_PERIOD};
 use crate::sync::lock;
 use crate::time::clock::{self, Instant};
-use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::panic::catch_unwind;
 use std::sync::{Mutex, OnceLock};
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 
@@ -42,10 +44,7 @@ impl Warnings {
         );
         match self.channel.get() {
             Some(channel) => drop(channel.send(text)),
-            // The logger is user code, and a panic in it must not end the call.
-            None => drop(catch_unwind(AssertUnwindSafe(|| {
-                log::warn!(target: "ticketing_client", "{text}");
-            }))),
+            None => warn(&text),
         }
     }
 
@@ -60,4 +59,18 @@ impl Warnings {
         }
         is_due
     }
+}
+
+/// Logs a lock that was lost under work whose own error the caller gets instead.
+pub(crate) fn warn_of_loss(keys: &Keys, token: u64, cause: &str) {
+    let keys = Vec::from_iter(keys.iter().map(|key| format!("{key:?}"))).join(", ");
+    warn(&format!(
+        "the lock on {keys} (fencing token {token}) ended before the work did, so another client \
+         may have held the key; {cause}"
+    ));
+}
+
+/// The logger is user code, and a panic in it must not end the call.
+fn warn(text: &str) {
+    drop(catch_unwind(|| log::warn!(target: "ticketing_client", "{text}")));
 }

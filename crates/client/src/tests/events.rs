@@ -99,38 +99,3 @@ async fn the_end_of_a_lease_is_a_future() {
     assert!(begin.elapsed() >= seconds(30));
     end.await.expect("it can outlive the ticket");
 }
-
-#[tokio::test(start_paused = true)]
-async fn work_that_outlives_its_lease_is_reported() {
-    let (broker, mut network) = single();
-    let server = tokio::spawn(network.accept().await.serve(1));
-    let held = async || broker.acquire("k", options(5, 30)).await.expect("granted");
-    let work = async |time, result: Result<u8, Error>| {
-        tokio::time::sleep(seconds(time)).await;
-        result
-    };
-    assert_eq!(held().await.hold_while(work(29, Ok(7))).await, Ok(7));
-    assert_eq!(held().await.hold_while(work(31, Ok(7))).await, Err(Error::LeaseEnded));
-    assert_eq!(held().await.hold_while(work(31, Err(Error::Busy))).await, Err(Error::Busy));
-    broker.close().await;
-    let requests = server.await.expect("served");
-    let opcodes: Vec<u8> = requests.iter().map(|request| request.kind.opcode()).collect();
-    assert_eq!(opcodes, *b"ARARAR");
-}
-
-#[tokio::test(start_paused = true)]
-async fn work_in_time_succeeds_if_its_repeated_release_finds_the_key_free() {
-    let (broker, mut network) = single();
-    let mut peer = network.accept().await;
-    let call = acquiring(&broker, "k", options(5, 30));
-    let acquire = peer.request().await;
-    peer.reply(acquire.granted(1)).await;
-    let work = tokio::spawn(granted(call).await.hold_while(async { Ok::<u8, Error>(7) }));
-    // The first attempt has freed the key, and its answer is lost.
-    peer.request().await;
-    drop(peer);
-    let mut peer = network.accept().await;
-    let request_id = peer.request().await.id;
-    peer.reply(Reply::NotHeld { request_id }).await;
-    assert_eq!(ended(work).await, Ok(7));
-}

@@ -29,7 +29,7 @@ fn describe(settings: &Settings) -> Value {
     };
     let (token, token_file) = match &settings.token {
         Some(TokenSource::File(path)) => (None, Some(path)),
-        Some(TokenSource::Read(forms)) => (Some(forms[0].id()), None),
+        Some(TokenSource::Read(forms, _)) => (Some(forms[0].id()), None),
         Some(TokenSource::Value(token)) => (Some(token.as_ref().expect("valid").id()), None),
         None => (None, None),
     };

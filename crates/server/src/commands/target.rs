@@ -44,7 +44,7 @@ impl UrlFlag {
                 path,
             )?;
             print_warnings(tokens.warnings());
-            builder = builder.token_list(&tokens);
+            builder = builder.token_list(&tokens, None);
         }
         Ok(match <[Endpoint; 1]>::try_from(Endpoint::all(&builder)?) {
             Ok([single]) => Target::One(AdminClient::Remote(single)),
