@@ -22,7 +22,15 @@ function badCommand() {
   throw new BadCommand();
 }
 
-function open(tag, { addrs, mode, fingerprint, token, tls, server_name: serverName, pending, name, events: wantsEvents }) {
+function open(tag, { url, ...settings }) {
+  brokers.set(tag, url === undefined ? new Broker(brokerOptions(tag, settings)) : Broker.fromUrl(url));
+  return "ok";
+}
+
+function brokerOptions(
+  tag,
+  { addrs, mode, fingerprint, token, tls, server_name: serverName, pending, name, events: wantsEvents },
+) {
   const options = { addresses: addrs.replaceAll("%20", " ").replaceAll("%09", "\t").split(",") };
   if (mode === "cluster") options.fingerprint = fingerprint ?? "";
   else if (mode !== "single") badCommand();
@@ -32,8 +40,7 @@ function open(tag, { addrs, mode, fingerprint, token, tls, server_name: serverNa
   if (pending !== undefined) options.pendingCountMax = Number(pending);
   if (name !== undefined) options.clientName = keyOf(name).toString();
   if (wantsEvents !== undefined) options.listener = countEvents(tag);
-  brokers.set(tag, new Broker(options));
-  return "ok";
+  return options;
 }
 
 function countEvents(tag) {
@@ -74,6 +81,33 @@ async function acquire(
   }
 }
 
+async function block(_tag, { broker, key, wait_ms: waitMs, lease, work_ms: workMs, hold_max: holdMax, fail, form }) {
+  const client = find(brokers, broker);
+  const options = { wait: Number(waitMs) / 1000, lease: Number(lease) };
+  if (holdMax !== undefined) options.holdMax = Number(holdMax);
+  const failure = new Error("the work failed");
+  const work = async () => {
+    await sleep(Number(workMs));
+    if (fail === "yes") throw failure;
+  };
+
+  try {
+    if (form === undefined) {
+      await client.withLock(keyOf(key), options, work);
+    } else if (form === "dispose") {
+      await using _ticket = await client.acquire(keyOf(key), options);
+      await work();
+    } else {
+      badCommand();
+    }
+    return "ok";
+  } catch (error) {
+    if (error === failure) return "failed";
+    if (error.suppressed === failure && error.error.code === "LeaseEnded") return "failed attached";
+    throw error;
+  }
+}
+
 async function pairs(tag, { broker, key, callers, count, shared }) {
   const client = find(brokers, broker);
   let left = Number(count);
@@ -104,10 +138,7 @@ const verbs = {
   acquire,
   "acquire-set": acquire,
   pairs,
-  async block(_tag, { broker, key, wait_ms: waitMs, lease, work_ms: workMs }) {
-    const options = { wait: Number(waitMs) / 1000, lease: Number(lease) };
-    return find(brokers, broker).withLock(keyOf(key), options, () => sleep(Number(workMs), "ok"));
-  },
+  block,
   async ready(_tag, { broker, timeout_ms: timeoutMs }) {
     await find(brokers, broker).ready(Number(timeoutMs) / 1000);
     return "ok";
@@ -140,11 +171,11 @@ const verbs = {
 };
 
 const known = {
-  open: ["addrs", "mode", "fingerprint", "token", "tls", "server_name", "name", "pending", "events", "explain"],
+  open: ["url", "addrs", "mode", "fingerprint", "token", "tls", "server_name", "name", "pending", "events", "explain"],
   ready: ["broker", "timeout_ms", "explain"],
   acquire: ["broker", "key", "wait_ms", "wait_max_ms", "lease", "budget_ms", "hold_max", "drop", "explain"],
   "acquire-set": ["broker", "keys", "wait_ms", "wait_max_ms", "lease", "budget_ms", "hold_max", "explain"],
-  block: ["broker", "key", "wait_ms", "lease", "work_ms", "explain"],
+  block: ["broker", "key", "wait_ms", "lease", "work_ms", "hold_max", "fail", "form", "explain"],
   cancel: ["target"],
   release: ["ticket"],
   "lease-end": ["ticket"],

@@ -81,19 +81,6 @@ test("the signal of a ticket has aborted even if the event loop was busy until t
   assert.equal(ticket.signal.aborted, true);
 });
 
-test("withLock fails if the work outlived the lease, but an error of the work takes precedence", async () => {
-  const server = await serve({ onRequest: friendly() });
-  const broker = connect(server.address);
-  const outlive = (ticket: Ticket) => once(ticket.signal, "abort");
-  const late = broker.withLock("a", SHORT, outlive);
-  const failed = broker.withLock("b", SHORT, async (ticket) => {
-    await outlive(ticket);
-    throw new Error("work failed");
-  });
-  await Promise.all([assert.rejects(late, { code: "LeaseEnded" }), assert.rejects(failed, /work failed/)]);
-  assert.equal(server.requests.filter(({ op }) => op === "R").length, 2);
-});
-
 test("withLock fails if the work released the lock after the end of the lease, but not if it did so before", async () => {
   const server = await serve({ onRequest: friendly() });
   const broker = connect(server.address);

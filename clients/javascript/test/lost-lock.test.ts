@@ -12,7 +12,6 @@ let skippedMs = 0;
 const realNow = performance.now.bind(performance);
 performance.now = () => realNow() + skippedMs;
 const { connect, serve, TIMES } = await import("./support/broker.js");
-const { startServer } = await import("./support/real-server.js");
 const { LeaseEndedError } = await import("../src/index.js");
 const { runOnce } = await import("../src/adapters/run-once.js");
 const { Redlock } = await import("../src/adapters/redlock.js");
@@ -56,35 +55,20 @@ const FORMS: Record<string, Form> = {
 };
 
 for (const [name, form] of Object.entries(FORMS)) {
-  test(`${name} throws, without a warning, if an operator has freed the key`, async (t) => {
-    const warnings = recordWarnings(t);
-    const server = await startServer(t);
-
-    await assert.rejects(
-      form(server.connect(), (ticket) => server.takeAway(ticket)),
-      {
-        name: "LeaseEndedError",
-        message: /^the lock on "k" \(fencing token \d+\) ended before the work did.*an operator freed it/,
-      },
-    );
-    assert.deepEqual(await warnings(), []);
-  });
-
   test(`${name} throws if the earlier attempt was refused, and so can't have freed the key`, async () => {
     const broker = await forgetful(({ peer, requestId }) => peer.reply("E", requestId, NO_LEADER));
     await assert.rejects(
       form(broker, () => undefined),
-      LeaseEndedError,
+      {
+        name: "LeaseEndedError",
+        message: /^the lock on "k" \(fencing token 7\) ended before the work did.*an operator freed it/,
+      },
     );
   });
 
-  test(`${name} reports no loss if the block throws, or releases the lock itself`, async (t) => {
+  test(`${name} reports no loss if the block releases the lock itself`, async (t) => {
     const warnings = recordWarnings(t);
 
-    await assert.rejects(
-      form(await forgetful(), () => Promise.reject(new RangeError())),
-      RangeError,
-    );
     assert.equal(await form(await forgetful(), (ticket) => ticket.release()), "not-held");
     assert.equal(await form(await forgetful(), (ticket) => ticket.abandon()), undefined);
     assert.deepEqual(await warnings(), []);
@@ -112,20 +96,52 @@ for (const [fault, answer] of Object.entries(HARMLESS_FAULTS)) {
   });
 }
 
-test("disposing of a ticket warns of every loss that its signal hasn't reported", async (t) => {
-  const warnings = recordWarnings(t);
-  const broker = await forgetful();
+test("the adapters log a loss that the block's own error hides", async () => {
+  const lines: string[] = [];
+  const logger = { error: (line: string): void => void lines.push(line) };
 
-  for (const key of ["a\u001b", "overrun", "told"]) {
-    const ticket = await broker.acquire(key, TIMES);
-    if (key !== "a\u001b") skippedMs += LEASE_MS;
-    if (key === "told") assert.ok(ticket.signal.aborted);
-    await ticket[Symbol.asyncDispose]();
+  for (const overrunMs of [0, LEASE_MS]) {
+    const fail = (): Promise<never> => {
+      skippedMs += overrunMs;
+      return Promise.reject(new RangeError());
+    };
+    await assert.rejects(runOnce(await forgetful(), "k", { holdMin: 200, logger }, fail)(), RangeError);
+    assert.match(lines.splice(0).join("\n"), /^ticketing: .*key "k", token 7$/);
+    await assert.rejects(new Redlock([await forgetful()], { logger }).using(["k"], LEASE_MS / 2, fail), RangeError);
+    assert.match(lines.splice(0).join("\n"), /^ticketing: .*key "k", token 7$/);
   }
+});
 
-  const text = "was no longer held when it was released; another client may have acquired it while the work was running";
-  assert.deepEqual(
-    await warnings(),
-    ['"a\\u001b"', '"overrun"'].map((key) => `the lock on ${key} (fencing token 7) ${text}`),
+test("withLock's warning arrives before its caller continues, with the key escaped", async (t) => {
+  const broker = await forgetful();
+  const listener = t.mock.fn<(warning: NodeJS.ErrnoException) => void>();
+  process.once("warning", listener);
+
+  await assert.rejects(
+    broker.withLock("a\u001b", TIMES, () => Promise.reject(new RangeError())),
+    RangeError,
   );
+
+  const warning = listener.mock.calls[0]?.arguments[0];
+  assert.equal(warning?.code, "TICKETING_LOCK_LOST");
+  assert.match(warning.message, /^the lock on "a\\u001b" \(fencing token 7\) ended before the work did.*an operator freed it/);
+});
+
+test("await using throws after an overrun, unless the program can know of the loss", async () => {
+  const broker = await forgetful();
+  const overrun = async (before: (ticket: Ticket) => unknown, after: (ticket: Ticket) => unknown): Promise<void> => {
+    await using ticket = await broker.acquire("k", TIMES);
+    await before(ticket);
+    skippedMs += LEASE_MS;
+    await after(ticket);
+  };
+  const ignore = (): void => undefined;
+  const watch = (ticket: Ticket): boolean => ticket.signal.aborted;
+  const release = (ticket: Ticket): Promise<unknown> => ticket.release();
+
+  await overrun(release, ignore);
+  await overrun(ignore, release);
+  await overrun(ignore, watch);
+  // The signal has had no chance to abort, as after work that blocks the event loop.
+  await assert.rejects(overrun(watch, ignore), LeaseEndedError);
 });
