@@ -28,6 +28,7 @@ import type { Endpoint } from "./options.js";
 import { ProtocolError } from "./protocol.js";
 import { Session, type SessionOwner } from "./session.js";
 import { readExactly, waitFor } from "./socket.js";
+import type { ClientToken } from "./token-file.js";
 
 const NO_HELLO =
   "the server accepted the connection but sent nothing; use ticketings:// if the server has TLS, " +
@@ -45,7 +46,7 @@ export interface ConnectionConfig {
   readonly isDefaultAddress: boolean;
   readonly expected: Expected;
   readonly owner: SessionOwner;
-  readonly token: Buffer;
+  readonly token: ClientToken;
   readonly tls: tls.ConnectionOptions | undefined;
   /** Called when a cluster node's hello reveals its slot. Throws to reject the connection. */
   readonly onSlot: (connection: Connection, slot: number) => void;
@@ -53,7 +54,7 @@ export interface ConnectionConfig {
   readonly onConnected: () => void;
   /** Called when a session ends or a connection attempt fails. */
   readonly onDisconnected: (connection: Connection, reason: string) => void;
-  /** Called when the server accepts or refuses the client token. */
+  /** Called with the result of a handshake. The refusal of a replaced token doesn't count. */
   readonly onVerdict: (refused: boolean) => void;
 }
 
@@ -105,7 +106,7 @@ export class Connection {
 
   /** The message for a server that refuses this connection's proof. */
   get refusal(): string {
-    return whyRefused(this.address, this.#config.expected, this.#config.token);
+    return whyRefused(this.address, this.#config.expected, this.#config.token.bytes);
   }
 
   get #awaitsFirstByte(): boolean {
@@ -158,14 +159,15 @@ export class Connection {
    * usable, or `-Infinity` if it never was.
    */
   async #runSession(): Promise<number> {
+    const token = this.#config.token.bytes;
     let usableSince = Infinity;
     try {
-      const { socket, hello } = await this.#performHandshake(await this.#connect());
+      const { socket, hello } = await this.#performHandshake(await this.#connect(), token);
       usableSince = now();
       await this.#serve(socket, hello);
     } catch (error) {
-      if (error instanceof ProofRefused) this.#config.onVerdict(true);
       this.#socket?.destroy();
+      if (error instanceof ProofRefused) await this.#onRefused(token);
 
       const { session } = this;
       this.session = undefined;
@@ -176,6 +178,21 @@ export class Connection {
     }
 
     return now() - usableSince;
+  }
+
+  /** Looks for another token, and reports the refusal if there is none. */
+  async #onRefused(refused: Buffer): Promise<void> {
+    const { token, onVerdict } = this.#config;
+
+    // A file system that hangs must not delay `close`, or the next attempt for ever.
+    const done = new Once();
+    const stop = (): void => done.happen();
+    this.#closing.watch(stop);
+    void token.replace(refused).then(stop);
+    await pause(HANDSHAKE_MS, done);
+    this.#closing.unwatch(stop);
+
+    onVerdict(token.bytes.equals(refused));
   }
 
   async #connect(): Promise<net.Socket> {
@@ -197,7 +214,10 @@ export class Connection {
   }
 
   /** Returns the socket to use, and the server's hello. */
-  async #performHandshake(plain: net.Socket): Promise<{ socket: net.Socket; hello: Buffer }> {
+  async #performHandshake(
+    plain: net.Socket,
+    token: Buffer,
+  ): Promise<{ socket: net.Socket; hello: Buffer }> {
     const began = now();
     let isLate = false;
     const limit = new Alarm(() => {
@@ -225,7 +245,7 @@ export class Connection {
         const isSilent = socket === plain && plain.bytesRead === 0;
         throw isSilent && now() - began >= PROMPT_CLOSE_MS ? new ProtocolError(NO_HELLO) : error;
       });
-      const proof = proofFor(hello, this.#config.expected, this.#config.token);
+      const proof = proofFor(hello, this.#config.expected, token);
       this.#claimSlot(hello);
       socket.write(proof);
 

@@ -6,11 +6,12 @@ import {
   checkUrlOptions,
   IS_DEFAULT_ADDRESS,
   isLoopback,
+  TOKEN_PATH,
   type TargetOptions,
   type UrlOptions,
 } from "./options.js";
 import { cleaned } from "./pasted.js";
-import { readToken } from "./token-file.js";
+import { pathToReadAgain, readToken } from "./token-file.js";
 import {
   checkSize,
   invalidInput,
@@ -83,8 +84,8 @@ export function targetOfEnvironment(environment: Environment): FoundTarget {
 /** Combines a target with the caller's options, reading the token file if there is one. */
 export function brokerOptions(target: FoundTarget, options: UrlOptions): TargetOptions {
   checkUrlOptions(options);
-  const { addresses, fingerprint, ca: caFile, serverName } = target;
-  const token = target.tokenFile === undefined ? target.token : readToken(target.tokenFile);
+  const { addresses, fingerprint, tokenFile, ca: caFile, serverName } = target;
+  const token = tokenFile === undefined ? target.token : readToken(tokenFile);
   const tls = target.tls !== "off" && { caFile, serverName, insecure: target.tls === "insecure" };
 
   const { pendingCountMax, listener, clientName } = options;
@@ -97,6 +98,7 @@ export function brokerOptions(target: FoundTarget, options: UrlOptions): TargetO
     listener,
     clientName,
     [IS_DEFAULT_ADDRESS]: target.isDefaultAddress === true,
+    [TOKEN_PATH]: tokenFile === undefined ? undefined : pathToReadAgain(tokenFile),
   };
 }
 

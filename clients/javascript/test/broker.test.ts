@@ -348,7 +348,7 @@ test("values lose what people add without meaning it", () => {
     { address: "[::1]:5225", host: "::1", port: 5225 },
     { address: "c.test:1", host: "c.test", port: 1 },
   ]);
-  assert.deepEqual([fingerprint, token.toString()], [Buffer.alloc(32, 0xab), " 0123456789abcdef\n"]);
+  assert.deepEqual([fingerprint, token.bytes.toString()], [Buffer.alloc(32, 0xab), " 0123456789abcdef\n"]);
 });
 
 test("control characters of a key are escaped in errors and when a ticket is inspected", async () => {
