@@ -3,6 +3,8 @@
 . "$(dirname "$0")/../../scripts/try-package.sh"
 program example.mjs
 npm init --yes >/dev/null
+# A new Next.js project has these types.
+npm install --silent --no-audit --no-fund --save-dev @types/node@^20
 npm install --silent --no-audit --no-fund "$packages/ticketing-client-$version.tgz"
 node example.mjs
 cat >example.cjs <<JS

@@ -3,6 +3,7 @@
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
 import { once } from "node:events";
+import { readFileSync } from "node:fs";
 import { test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
@@ -23,3 +24,12 @@ for (const name of ["module.mjs", "script.cjs"]) {
     assert.deepEqual(server.requests.map(({ op }) => op).sort(), ["A", "A", "A", "R", "R", "R"]);
   });
 }
+
+// Even an optional peer makes npm refuse the package in a project that has another version of the peer.
+test("the package has no dependencies or peers", () => {
+  const manifest = JSON.parse(readFileSync(new URL("../../../package.json", import.meta.url), "utf8")) as object;
+  assert.deepEqual(
+    Object.keys(manifest).filter((field) => /dependencies/i.test(field)),
+    ["devDependencies"],
+  );
+});
