@@ -12,11 +12,5 @@ npm run --silent lint
 scripts/public-api.sh
 npm test
 npm --prefix frameworks test
-../scripts/run_examples.py . adapters/README.md
-../../tests/compatibility/released_examples.py . README.md adapters/README.md
-
-# The adapter for node-cron is a package of its own too.
-node-cron/build.sh
-node-cron/public-api.sh
-../scripts/run_examples.py node-cron node-cron/README.md
-../../tests/compatibility/released_examples.py node-cron node-cron/README.md
+../scripts/run_examples.py . adapters/README.md node-cron/README.md
+../../tests/compatibility/released_examples.py . README.md adapters/README.md node-cron/README.md

@@ -8,10 +8,8 @@ program openssl openssl
 debian redis-server
 "$(dirname "$0")/../../clients/javascript/scripts/prepare.sh"
 
-cd "$(dirname "$0")/../../clients/javascript"
-for folder in node-cron frameworks; do
-  if ! cmp -s "$folder/package-lock.json" "$folder/node_modules/.installed-lock.json"; then
-    npm --prefix "$folder" ci --ignore-scripts --loglevel=error
-    cp "$folder/package-lock.json" "$folder/node_modules/.installed-lock.json"
-  fi
-done
+cd "$(dirname "$0")/../../clients/javascript/frameworks"
+if ! cmp -s package-lock.json node_modules/.installed-lock.json; then
+  npm ci --ignore-scripts --loglevel=error
+  cp package-lock.json node_modules/.installed-lock.json
+fi

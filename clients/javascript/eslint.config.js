@@ -4,7 +4,7 @@ export default tseslint.config(
   { ignores: ["dist/", "node_modules/", "*.config.js", "scripts/build.mjs", "driver/", "test/programs/"] },
   ...tseslint.configs.strictTypeChecked,
   {
-    languageOptions: { parserOptions: { project: ["./tsconfig.test.json", "./node-cron/tsconfig.json"] } },
+    languageOptions: { parserOptions: { project: "./tsconfig.test.json" } },
     rules: {
       // Used for indices that were just checked.
       "@typescript-eslint/no-non-null-assertion": "off",

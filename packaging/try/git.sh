@@ -62,7 +62,7 @@ for (const path of Object.keys(exports).filter((path) => !path.endsWith(".json")
 }
 JS
   cp "$checkout/clients/javascript/test/programs/adapters.mjs" .
-  locks "$packages/ticketing-server" dev --long-holds -- node adapters.mjs ticketing-client/node-cron
+  locks "$packages/ticketing-server" dev --long-holds -- node adapters.mjs
 }
 try_npm() { javascript npm; }
 try_pnpm() { javascript pnpm; }

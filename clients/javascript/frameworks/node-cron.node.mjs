@@ -23,7 +23,6 @@ test("after TERM, the README's program renews a task's lock until the task ends,
   t.after(() => server.stop());
   const program = /```js\n(.*?)```/s
     .exec(readFileSync(new URL("node-cron/README.md", CLIENT), "utf8"))[1]
-    .replace("ticketing-client-node-cron", "ticketing-client/node-cron")
     .replace("{ holdMax", "{ lease: 9, holdMax")
     .replace(/coordinator\.task\(.*\)/, `coordinator.task(${workUntilRenewed})`);
   const options = { cwd: CLIENT, env: { TICKETING_URL: server.url() }, timeout: PATIENCE_MS, killSignal: "SIGKILL" };

@@ -19,6 +19,6 @@ main();
 JS
 node example.cjs
 
-npm install --silent --no-audit --no-fund "$packages/ticketing-client-node-cron-$version.tgz" node-cron@4.7.0
+npm install --silent --no-audit --no-fund node-cron@4.7.0
 cp "$client/test/programs/adapters.mjs" .
-"${CONFORMANCE_SERVER:-$root/target/debug/ticketing-server}" dev --long-holds -- node adapters.mjs ticketing-client-node-cron
+"${CONFORMANCE_SERVER:-$root/target/debug/ticketing-server}" dev --long-holds -- node adapters.mjs

@@ -125,23 +125,6 @@ const PLACES: &[(&str, &[&str])] = &[
         ],
     ),
     (
-        "clients/javascript/node-cron/package.json",
-        &[
-            "\n  \"version\": \"{{version}}\",\n",
-            "\n  \"author\": \"{{authors}}\",\n",
-            "\"ticketing-client\": \"^{{version}}\"",
-        ],
-    ),
-    (
-        "clients/javascript/node-cron/package-lock.json",
-        &[
-            "\n  \"version\": \"{{version}}\",\n",
-            "-node-cron\",\n      \"version\": \"{{version}}\",\n",
-            "-client\",\n      \"version\": \"{{version}}\",\n",
-            "\"ticketing-client\": \"^{{version}}\"",
-        ],
-    ),
-    (
         "clients/javascript/package.json",
         &[
             "\n  \"name\": \"{{client}}\",\n  \"version\": \"{{version}}\",\n",

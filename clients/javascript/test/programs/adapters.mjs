@@ -1,11 +1,11 @@
-// Takes a lock with each adapter of an installed client. The argument names the module with the coordinator for node-cron.
+// Takes a lock with each adapter of an installed client.
 
 import assert from "node:assert/strict";
 import { Broker } from "ticketing-client";
+import { TicketingCoordinator } from "ticketing-client/node-cron";
 import Redlock from "ticketing-client/redlock";
 import { runOnce } from "ticketing-client/run-once";
 
-const { TicketingCoordinator } = await import(process.argv[2]);
 const broker = Broker.fromEnv();
 
 const coordinator = new TicketingCoordinator(broker, { holdMax: 60 });
