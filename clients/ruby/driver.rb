@@ -8,12 +8,14 @@ require_relative "lib/ticketing"
 # Runs commands and prints their outcomes.
 class Driver
   BadCommand = Class.new(StandardError)
+  # What the work of a `block` raises with fail=yes.
+  WorkFailed = Class.new(StandardError)
   KNOWN = {
-    "open" => %w[addrs mode fingerprint token tls server_name name pending events explain],
+    "open" => %w[url addrs mode fingerprint token tls server_name name pending events explain],
     "ready" => %w[broker timeout_ms explain],
     "acquire" => %w[broker key wait_ms wait_max_ms lease budget_ms hold_max drop explain],
     "acquire-set" => %w[broker keys wait_ms wait_max_ms lease budget_ms hold_max explain],
-    "block" => %w[broker key wait_ms lease work_ms],
+    "block" => %w[broker key wait_ms lease work_ms hold_max fail],
     "cancel" => %w[target],
     "release" => %w[ticket],
     "lease-end" => %w[ticket],
@@ -161,6 +163,13 @@ class Driver
     end
   end
 
+  def new_broker(options, settings)
+    return Ticketing.from_url(options["url"], **settings) if options["url"]
+
+    Ticketing.open(addresses(options), fingerprint: fingerprint(options), server_name: options["server_name"],
+                                       tls: tls(options.fetch("tls", "off")), **settings)
+  end
+
   def granted(tag, ticket)
     @tickets[tag] = ticket
     "granted token=#{ticket.token} remaining_ms=#{(ticket.remaining * 1000).floor}"
@@ -169,13 +178,12 @@ class Driver
   # Commands.
 
   def open(tag, options)
-    settings = { server_name: options["server_name"], tls: tls(options.fetch("tls", "off")) }
+    settings = {}
     settings[:token] = bytes(options["token"]) if options["token"]
     settings[:pending_limit] = Integer(options["pending"], 10) if options["pending"]
     settings[:client_name] = text(options["name"]) if options["name"]
     settings[:listener] = @counters[tag] = Counter.new if options["events"] == "yes"
-    settings[:fingerprint] = fingerprint(options)
-    @brokers[tag] = Ticketing.open(addresses(options), **settings)
+    @brokers[tag] = new_broker(options, settings)
     "ok"
   end
 
@@ -196,8 +204,13 @@ class Driver
 
   def block(_tag, options)
     seconds = Integer(options.fetch("work_ms"), 10) / 1000.0
-    broker(options).acquire(text(options.fetch("key")), **terms(options)) { sleep(seconds) }
+    broker(options).acquire(text(options.fetch("key")), **terms(options)) do
+      sleep(seconds)
+      raise WorkFailed if options["fail"] == "yes"
+    end
     "ok"
+  rescue WorkFailed
+    "failed"
   end
 
   def cancel(_tag, options)

@@ -5,6 +5,8 @@ require "scripted"
 
 # Tests each way to leave a block, within its lease and after it.
 class BlockExitTest < Minitest::Test
+  LOSS = /\Aticketing: the lock on "k" \(fencing token \d+\) ended before .*; ask for a longer lease\n\z/
+
   def setup
     @server = Granter.new(2)
     @broker = Ticketing.open(@server.address, timing: Script::QUICK)
@@ -34,8 +36,10 @@ class BlockExitTest < Minitest::Test
     assert_equal 7, result
   end
 
-  def test_an_exception_of_a_late_block_is_not_replaced
-    [KeyError, Interrupt, SystemExit].each { |kind| assert_raises(kind) { late { raise kind } } }
+  def test_an_exit_or_a_signal_in_a_late_block_is_not_replaced_and_the_loss_is_printed
+    [SystemExit, Interrupt].each do |kind|
+      assert_output(nil, LOSS) { assert_raises(kind) { late { raise kind } } }
+    end
   end
 
   def test_a_late_break_raises_while_an_earlier_exception_is_being_handled
@@ -45,7 +49,7 @@ class BlockExitTest < Minitest::Test
   end
 
   def test_a_timeout_of_a_late_block_is_not_replaced
-    assert_raises(Timeout::Error) { Timeout.timeout(2) { late { sleep } } }
+    assert_output(nil, LOSS) { assert_raises(Timeout::Error) { Timeout.timeout(2) { late { sleep } } } }
   end
 
   def test_a_late_break_raises_inside_a_timeout_that_has_not_expired
@@ -71,7 +75,7 @@ class BlockExitTest < Minitest::Test
     end
     is_late.pop
 
-    assert_nil thread.kill.value
+    assert_output(nil, LOSS) { assert_nil thread.kill.value }
   end
 
   private

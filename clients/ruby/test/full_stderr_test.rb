@@ -87,6 +87,15 @@ class FullStderrTest < Minitest::Test
     assert_only_the_warning_waits(COLLECT, "was garbage-collected")
   end
 
+  def test_a_full_pipe_delays_only_the_block_that_has_lost_its_lock
+    fill_pipe
+    assert_only_the_warning_waits(<<~RUBY, "ticketing: the lock on")
+      late = Thread.new { lock(broker, 1) { |ticket| ticket.on_lease_end {}; sleep(1.1); raise } rescue nil }
+      sleep(0.01) until callbacks
+      sleep(0.5)
+    RUBY
+  end
+
   def test_a_full_pipe_delays_only_a_warning_that_goes_through_a_handler
     fill_pipe
     assert_only_the_warning_waits("#{HANDLER}; #{COLLECT}", "was garbage-collected")

@@ -1,5 +1,6 @@
 # frozen_string_literal: true
 
+require "minitest/mock"
 require "timeout"
 require "scripted"
 
@@ -35,13 +36,6 @@ class LostLockTest < Minitest::Test
 
   def lock(lease: 30, **terms, &work) = @broker.acquire("k", wait: 5, lease: lease, **terms, &work)
 
-  def test_a_lost_lock_raises_each_time_and_prints_nothing
-    assert_silent do
-      2.times { assert_equal LOSS, outcome(-> { lock(&:token) }) }
-      @broker.close
-    end
-  end
-
   def test_a_long_hold_that_is_lost_after_its_last_renewal_raises
     result = outcome(-> { lock(hold_max: 60, &:token) }) do
       @script.answer("G")
@@ -56,23 +50,20 @@ class LostLockTest < Minitest::Test
     assert_equal LOSS, outcome(-> { catch(:halt) { lock { throw :halt, 7 } } })
   end
 
-  def test_the_exception_of_the_block_wins_and_nothing_is_printed
-    assert_silent do
-      assert_equal "own", outcome(-> { lock { raise "own" } })
-      @broker.close
+  def test_a_timeout_is_not_replaced
+    assert_output(nil, "ticketing: #{LOSS}\n") do
+      assert_equal "execution expired", outcome(-> { Timeout.timeout(2) { lock { sleep } } })
     end
   end
 
-  def test_a_block_that_exits_the_program_prints_the_error
-    assert_output(nil, "ticketing: #{LOSS}\n") { outcome(-> { assert_raises(SystemExit) { lock { exit } } }) }
-  end
-
-  def test_a_timeout_is_not_replaced
-    assert_equal "execution expired", outcome(-> { Timeout.timeout(2) { lock { sleep } } })
-  end
-
   def test_a_killed_thread_stays_killed
-    assert_nil outcome(-> { lock { Thread.current.kill } })
+    assert_output(nil, "ticketing: #{LOSS}\n") { assert_nil outcome(-> { lock { Thread.current.kill } }) }
+  end
+
+  def test_a_failing_warning_handler_does_not_replace_the_exception_of_the_block
+    Warning.stub(:warn, ->(*) { raise "from the handler" }) do
+      assert_equal "own", outcome(-> { lock { raise "own" } })
+    end
   end
 
   def test_a_refused_attempt_cannot_have_released_the_lock
