@@ -37,11 +37,11 @@ module Ticketing
 
     extend TimeChecks
 
-    attr_reader :addresses, :domain, :token, :tls, :server_name, :pending_limit, :listener
+    attr_reader :addresses, :domain, :tls, :server_name, :pending_limit, :listener
 
     def initialize(addresses, fingerprint:, token:, tls:, server_name:, pending_limit:, listener:,
                    client_name: nil)
-      @token = Settings.check_token(token)
+      @token = ClientToken.new(token)
       refuse_urls(Array(addresses))
       @addresses = Array(addresses).map { |text| address(text) }
       @has_default_address = Array(addresses).first.is_a?(DefaultAddress)
@@ -56,6 +56,13 @@ module Ticketing
       @client_name = ClientName.choose(client_name)
       freeze
     end
+
+    # @return [String] the client token for new connections, which is empty if the broker has none
+    def token = @token.bytes
+
+    # Reads the token file again, if the token came from one.
+    # @return [void]
+    def reload_token = @token.reload
 
     # @return [String, nil] the bytes of the client name for the current process, or nil if the name is "off"
     def client_name
@@ -206,7 +213,7 @@ module Ticketing
                                  "address in brackets: [::1]:#{Limits::PORT_DEFAULT}"
       end
 
-      if @token.empty? && !Address.new(host).loopback?
+      if token.empty? && !Address.new(host).loopback?
         raise InvalidInputError, "address #{text} cannot be used without a token: set the server's client " \
                                  "token; only loopback addresses work without one"
       end

@@ -57,10 +57,12 @@ module Ticketing
     # @return [Hash] the keyword arguments for Broker.new
     def settings
       check
-      token = self[:token_file] ? TokenFile.read(self[:token_file]) : self[:token]
+      path = self[:token_file]
+      token = path ? TokenFile.read(path) : self[:token]
       # Broker.new strips one trailing newline. This token is already stripped, so append a newline to keep it
       # from being stripped twice.
-      { token: token && "#{token}\r\n", tls: trust, **values.slice(:fingerprint, :server_name) }
+      token &&= ClientToken::Argument.new("#{token}\r\n", path && TokenFile.lasting_path(path))
+      { token: token, tls: trust, **values.slice(:fingerprint, :server_name) }
     end
 
     # Hides all values, because any of them could be a misplaced token.

@@ -31,6 +31,7 @@ module Ticketing
                        "use the cluster's complete URL"
     WRONG_TOKEN = "refused the token; check that it is this server's client token"
     WRONG_CLUSTER_TOKEN = "the cluster refused the token, or has a different fingerprint; check both"
+    NEW_TOKEN = "the server refused the token; trying the new one from its file"
     COLON_HINT = "the token has a colon, and a URL takes no user name: write ticketing://TOKEN@HOST"
 
     UNKNOWN_CA = [
