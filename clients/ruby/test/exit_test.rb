@@ -51,6 +51,18 @@ class ExitTest < Minitest::Test
     assert_end
   end
 
+  # After the first Ractor, ObjectSpace.each_object only finds shareable objects.
+  def test_locks_are_released_although_a_ractor_has_existed
+    start_with_broker(<<~RUBY)
+      Warning[:experimental] = false
+      Ractor.new {}
+      $ticket = broker.acquire("k", wait: 5, lease: 30)
+    RUBY
+    @script.answer("A", 41)
+    assert_equal 41, @script.answer("R").token
+    assert_end
+  end
+
   def test_the_broker_works_until_the_threads_of_the_program_have_ended
     start_with_broker(CLEANUP)
     @script.answer("A", 41)

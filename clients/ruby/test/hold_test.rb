@@ -33,7 +33,7 @@ class HoldTest < Minitest::Test
   def assert_stopped
     @world.pass(10)
     assert_empty @world.sent
-    assert_empty @world.context.pending.instance_variable_get(:@holds)
+    assert_empty @world.context.pending.grants
   end
 
   def assert_released

@@ -25,8 +25,8 @@ module Ticketing
     def expired(now)
       return @timers.set(self, now + PAUSE) unless Thread.list.all?(ThreadBackend::Loop)
 
-      ObjectSpace.each_object(Ticket).select { |ticket| ticket.backend.equal?(@backend) }.each(&:abandon)
-      @backend.post(->(engine, later) { engine.close(later) }) # Posted, so that the releases start first.
+      # Posted, so that it follows what those threads have posted.
+      @backend.post(->(engine, later) { engine.release_and_close(later) })
     end
   end
 end

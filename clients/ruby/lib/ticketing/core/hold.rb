@@ -34,7 +34,6 @@ module Ticketing
     # Sends the first renewal, which shows whether the server allows long holds. The outcome is passed to
     # `call.renewed`.
     def confirm(call, now)
-      @context.pending.add_hold(self)
       @renewal = Renewal.new(@context, self, call)
       @renewal.begin(now + @context.timing.release_window, now)
     end
@@ -74,7 +73,6 @@ module Ticketing
       @renewal&.stop
       @renewal = nil
       @context.timers.cancel(self)
-      @context.pending.remove_hold(self)
     end
   end
 end
