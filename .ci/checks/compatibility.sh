@@ -6,6 +6,7 @@ cd "$(dirname "$0")/../.."
 .ci/install/compatibility.sh
 . .ci/lib/programs.sh
 tools="${CI_TOOLS:-$PWD/target/ci-tools}/python/bin"
+PATH="${CI_TOOLS:-$PWD/target/ci-tools}/bin:$PATH"
 export CONFORMANCE_SERVER="$PROGRAMS/ticketing-server"
 
 "$tools/ruff" check --no-cache tests/compatibility

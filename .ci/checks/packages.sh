@@ -6,6 +6,8 @@ cd "$(dirname "$0")/../.."
 
 .ci/install/packages.sh
 tools="$(realpath "${CI_TOOLS:-target/ci-tools}")"
+# Ruby is there, and the release workflow runs this script without .ci/nightly.
+PATH="$tools/bin:$PATH"
 
 [ "${1:-}" = --made ] || .ci/lib/xtask dist
 for artefact in archive debian image; do

@@ -1,13 +1,14 @@
 #!/usr/bin/env bash
-# Lints and tests the Ruby client, and checks that released programs still work with it.
+# Lints the Ruby client, tests it with the oldest and the newest Ruby, and checks that released programs still work with it.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 . .ci/lib/programs.sh
 export PATH="$PROGRAMS:$PATH"
+.ci/install/ruby.sh
+. clients/ruby/scripts/env.sh
 cd clients/ruby
-../../.ci/install/ruby.sh
-export RUBYLIB="${CI_TOOLS:-$PWD/../../target/ci-tools}/timecop/lib"
 
 scripts/public-api.sh
 rake gem rubocop rbs test frameworks
+"$CI_TOOLS/ruby/newest/bin/rake" test
 ../../tests/compatibility/released_examples.py . README.md

@@ -3,5 +3,5 @@
 set -euo pipefail
 . "$(dirname "$0")/../lib/install.sh"
 
-program ruby ruby
+"$(dirname "$0")/ruby.sh"
 exec "$(dirname "$0")/python.sh"

@@ -3,9 +3,10 @@
 set -euo pipefail
 . "$(dirname "$0")/../lib/install.sh"
 
-debian file fish libssl-dev lintian man-db pkg-config python3-venv ruby skopeo sudo systemd unzip zsh
+debian file fish libssl-dev lintian man-db pkg-config python3-venv skopeo sudo systemd unzip zsh
 "$(dirname "$0")/csharp.sh"
 "$(dirname "$0")/java.sh"
+"$(dirname "$0")/ruby.sh"
 "$(dirname "$0")/rust.sh"
 "$(dirname "$0")/platforms.sh"
 "$(dirname "$0")/windows.sh"

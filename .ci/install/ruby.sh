@@ -1,24 +1,21 @@
 #!/usr/bin/env bash
-# Ruby, and the tools and frameworks for the Ruby client's checks. RBS and Bundler come with Ruby.
+# The oldest and the newest Ruby that the client supports, and the gems for its checks. The oldest goes on the PATH.
+# Rake, Minitest, RBS and Bundler come with Ruby.
 set -euo pipefail
 . "$(dirname "$0")/../lib/install.sh"
+. "$(dirname "$0")/../lib/gems.sh"
 
-debian openssl puma rake redis-server rubocop ruby ruby-activesupport ruby-minitest ruby-rspec-core ruby-sidekiq
+debian openssl redis-server
+conda_forge ruby/oldest ruby=3.3.6
+conda_forge ruby/newest ruby=4.0.6
+# Only these, because the folder also has programs such as its own openssl.
+for name in bundle gem rake ruby; do
+  [ -e "$CI_TOOLS/bin/$name" ] || ln -sf "../ruby/oldest/bin/$name" "$CI_TOOLS/bin"
+done
 
-# Debian 12's Timecop cannot fake the process's clocks. That of Debian 13 is plain Ruby, so it is only unpacked.
-timecop="$CI_TOOLS/timecop"
-if ! is_complete "$timecop" trixie; then
-  rm -rf "$timecop"
-  mkdir -p "$timecop/apt/partial"
-  cd "$timecop/apt"
-  echo 'deb [signed-by=/usr/share/keyrings/debian-archive-keyring.gpg] http://deb.debian.org/debian trixie main' >../trixie.list
-  apt=(apt-get -qq -o "Dir::Etc::SourceList=$timecop/trixie.list" -o Dir::Etc::SourceParts=- -o "Dir::State::Lists=$PWD"
-    -o "Dir::Cache=$PWD" -o Acquire::Languages=none)
-  "${apt[@]}" update
-  "${apt[@]}" download ruby-timecop
-  dpkg-deb --extract ruby-timecop_*.deb .
-  cd ..
-  mv apt/usr/share/rubygems-integration/all/gems/timecop-*/lib lib
-  rm -r apt
-  echo trixie >complete
-fi
+# Debian 13 has Ruby 3.3 too. clients/ruby/scripts/env.sh makes these gems available.
+debian_gems ruby/gems trixie puma rubocop ruby-{activesupport,ast,concurrent,connection-pool,i18n,nio4r,parallel,progressbar,rack,rainbow} \
+  ruby-{redis-client,regexp-parser,rspec-core,rspec-support,rubocop-ast,sidekiq,timecop,tzinfo,unicode-display-width,whitequark-parser}
+# Puma's parser asks for Ruby's library by Debian's name.
+library="$CI_TOOLS/ruby/oldest/lib/libruby-3.3.so.3.3"
+[ -e "$library" ] || ln -sf libruby.so.3.3 "$library"

@@ -1,8 +1,12 @@
 AllCops:
   NewCops: enable
   SuggestExtensions: false
-  TargetRubyVersion: 3.0
+  # The newest version that RuboCop 1.39 knows.
+  TargetRubyVersion: 3.2
 
+# The gem requires 3.3, which can't be the target yet.
+Gemspec/RequiredRubyVersion:
+  Enabled: false
 Layout/LineLength:
   Max: 110
 Metrics/AbcSize:
@@ -23,11 +27,16 @@ Metrics/PerceivedComplexity:
   Max: 12
 Style/Documentation:
   Exclude: ["test/**/*"]
+Style/HashSyntax:
+  EnforcedShorthandSyntax: either
 Style/StringLiterals:
   EnforcedStyle: double_quotes
 
 Metrics/BlockLength:
   Exclude: ["*.gemspec", "test/**/*"]
+# Ruby 3.3.0 refuses an anonymous block argument inside another block.
+Naming/BlockForwarding:
+  Enabled: false
 Naming/FileName:
   Exclude: ["lib/ticketing-client.rb"]
 Naming/MethodParameterName:

@@ -124,13 +124,9 @@ class Driver
   end
 
   # An invalid key is still a String. The client refuses it.
-  def text(digits)
-    bytes(digits).force_encoding(Encoding::UTF_8)
-  end
+  def text(digits) = bytes(digits).force_encoding(Encoding::UTF_8)
 
-  def broker(options)
-    @brokers.fetch(options.fetch("broker"))
-  end
+  def broker(options) = @brokers.fetch(options.fetch("broker"))
 
   def addresses(options)
     options.fetch("addrs").gsub(/%20|%09/, "%20" => " ", "%09" => "\t").split(",")

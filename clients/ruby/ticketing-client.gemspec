@@ -10,7 +10,7 @@ Gem::Specification.new do |spec|
   spec.description = "Fair (strict FIFO) distributed locks with leases and fencing tokens."
   spec.homepage = "https://ticketing.example/ticketing"
   spec.licenses = %w[MIT Apache-2.0]
-  spec.required_ruby_version = ">= 3.0"
+  spec.required_ruby_version = ">= 3.3"
   # The licences are copied from the repository. The build fails without them.
   spec.files = Dir["lib/**/*.rb", "sig/**/*.rbs"] + %w[README.md CHANGELOG.md LICENSE-MIT LICENSE-APACHE]
   spec.require_paths = ["lib"]

@@ -64,9 +64,17 @@ case "$1 $2" in
     ;;
   "run python" | "run python-blocking") exec "$CI_TOOLS/redis-py/bin/python" peer.py "$2" "${@:3}" ;;
 
-  "build ruby") debian ruby-redis ;;
-  "lint ruby") rubocop --cache false --config "$clients/ruby/.rubocop.yml" peer.rb ;;
-  "run ruby") exec ruby peer.rb "${@:3}" ;;
+  "build ruby")
+    . "$clients/../.ci/lib/gems.sh"
+    # Debian 14 has the newest redis-rb.
+    debian_gems ruby/redis forky ruby-{connection-pool,redis,redis-client}
+    ;;
+  "lint ruby")
+    . "$clients/ruby/scripts/env.sh"
+    rubocop --cache false --config "$clients/ruby/.rubocop.yml" peer.rb
+    ;;
+  # Like the driver, it runs on the Ruby that is on the PATH.
+  "run ruby") GEM_PATH="$CI_TOOLS/ruby/redis:" exec ruby peer.rb "${@:3}" ;;
 
   "build rust") cargo build --quiet --release --locked ;;
   "lint rust")

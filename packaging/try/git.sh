@@ -84,8 +84,6 @@ try_pip() {
 }
 
 try_bundler() {
-  # Debian's Ruby has the command only with its version in the name.
-  bundle() { ruby -e 'load Gem.activate_bin_path("bundler", "bundle")' -- "$@"; }
   export BUNDLE_PATH="$PWD/gems" BUNDLE_USER_HOME="$PWD/bundler"
   shown clients/ruby bundler >Gemfile
   bundle install

@@ -14,9 +14,8 @@ module PublicApi
   module_function
 
   def all
-    # Since RBS 3, the declarations come after a buffer and the directives.
-    parsed = RBS::Parser.parse_signature(File.read(SIGNATURES))
-    (parsed.last.is_a?(Array) ? parsed.last : parsed).flat_map { |node| entries(Object, node) }
+    _buffer, _directives, declarations = RBS::Parser.parse_signature(File.read(SIGNATURES))
+    declarations.flat_map { |node| entries(Object, node) }
   end
 
   def entries(owner, node)
@@ -24,7 +23,7 @@ module PublicApi
     when "Module", "Class" then module_entries(owner.const_get(node.name.name, false), node)
     when "Interface" then node.members.map { |member| "interface #{node.name} needs #{member.name}" }
     when "Constant" then constant_entries(owner, node)
-    when "Alias", "TypeAlias" then node.type.to_s.split(" | ").map { |type| "type #{node.name}: #{type}" }
+    when "TypeAlias" then node.type.to_s.split(" | ").map { |type| "type #{node.name}: #{type}" }
     when "AttrReader" then ["#{owner}##{owner.public_instance_method(node.name).name} () -> #{node.type}"]
     when "MethodDefinition" then method_entries(owner, node)
     else abort "#{SIGNATURES} has a #{node.class}: teach #{__FILE__} to list it"
@@ -50,7 +49,7 @@ module PublicApi
 
   def method_entries(owner, node)
     name = "#{owner}#{node.singleton? ? "." : "#"}#{node.name}"
-    types = node.respond_to?(:overloads) ? node.overloads.map(&:method_type) : node.types
+    types = node.overloads.map(&:method_type)
     parameter_entries(name, loaded_method(owner, node)) + types.flat_map { |type| type_entries(name, type) }
   end
 

@@ -44,6 +44,25 @@ class BoundsTest < Minitest::Test
     script.close
   end
 
+  def test_a_pause_of_the_whole_process_does_not_hide_an_answer
+    script = Script.new
+    program = IO.popen([RbConfig.ruby, "-I#{__dir__}/../lib", "-rticketing", "-e", <<~RUBY, script.address])
+      timing = Ticketing::TIMING.dup.tap { |quick| quick.answer_grace = 0 }
+      print Ticketing.open(ARGV[0], timing: timing).acquire("k", wait: 1, lease: 30).token
+    RUBY
+    2.times { script.accept }
+    peer, request = script.next
+
+    Process.kill(:STOP, program.pid)
+    peer.reply("A", request.request_id, 41)
+    sleep(1.2 + TIMING.caller_margin)
+    Process.kill(:CONT, program.pid)
+    script.answer("R")
+    assert_equal "41", program.read
+  ensure
+    [program, script].compact.each(&:close)
+  end
+
   def granted(world, suspension: 0, budget: 0)
     call = world.acquire("k", lease: 30, budget: budget)
     connection, request = world.one

@@ -1,6 +1,5 @@
 # frozen_string_literal: true
 
-require "minitest/mock"
 require "rbconfig"
 require "scripted"
 require "world"
@@ -134,7 +133,7 @@ class ClientNameTest < Minitest::Test
 
   # Calls a constructor without connecting.
   def name_of(call, **options)
-    broker = Ticketing::ThreadBackend.stub(:new, nil) { Ticketing.public_send(*call, **options) }
+    broker = stubbing(Ticketing::ThreadBackend, :new, nil) { Ticketing.public_send(*call, **options) }
     broker.instance_variable_get(:@settings).client_name
   end
 
@@ -148,10 +147,10 @@ class ClientNameTest < Minitest::Test
   end
 
   def default_name(host, script)
-    name = Socket.stub(:gethostname, host) do
-      Ticketing::ClientName.stub(:program_path, script) { Ticketing::ClientName.choose(nil) }
+    name = stubbing(Socket, :gethostname, host) do
+      stubbing(Ticketing::ClientName, :program_path, script) { Ticketing::ClientName.choose(nil) }
     end
-    Process.stub(:pid, 42) { name.call }
+    stubbing(Process, :pid, 42) { name.call }
   end
 
   def named_cluster

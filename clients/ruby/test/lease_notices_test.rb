@@ -1,6 +1,5 @@
 # frozen_string_literal: true
 
-require "minitest/mock"
 require "support"
 require "ticketing/testing"
 require "timeout"
@@ -122,7 +121,7 @@ class LeaseNoticesTest < Minitest::Test
   end
 
   def test_a_block_is_called_after_a_brief_shortage_of_threads
-    Thread.stub(:new, -> { raise ThreadError }) do
+    stubbing(Thread, :new, -> { raise ThreadError }) do
       notify(1) { @told << :ended }
       check
     end

@@ -1,6 +1,5 @@
 # frozen_string_literal: true
 
-require "minitest/mock"
 require "timeout"
 require "scripted"
 
@@ -61,7 +60,7 @@ class LostLockTest < Minitest::Test
   end
 
   def test_a_failing_warning_handler_does_not_replace_the_exception_of_the_block
-    Warning.stub(:warn, ->(*) { raise "from the handler" }) do
+    stubbing(Warning, :warn, ->(*) { raise "from the handler" }) do
       assert_equal "own", outcome(-> { lock { raise "own" } })
     end
   end

@@ -1,6 +1,5 @@
 # frozen_string_literal: true
 
-require "minitest/mock"
 require "scripted"
 require "world"
 
@@ -107,7 +106,7 @@ class MessagesTest < Minitest::Test
 
   # Returns the error of a broker whose connections are refused. It opens no socket.
   def refused(environment)
-    Socket.stub(:new, ->(*) { raise Errno::ECONNREFUSED }) do
+    stubbing(Socket, :new, ->(*) { raise Errno::ECONNREFUSED }) do
       Ticketing.from_env(environment) { |broker| assert_raises(NotConnectedError) { broker.ready(0.2) } }
     end.message
   end

@@ -1,6 +1,5 @@
 # frozen_string_literal: true
 
-require "minitest/mock"
 require "scripted"
 require "world"
 
@@ -83,7 +82,7 @@ class WarningHandlerTest < Minitest::Test
       @warners << Thread.current
       ending.call
     end
-    Timeout.timeout(Server::TIMEOUT) { Warning.stub(:warn, handler, &test) }
+    Timeout.timeout(Server::TIMEOUT) { stubbing(Warning, :warn, handler, &test) }
   end
 
   def refuse = @script.answer("E", Ticketing::Wire::NOT_ACTIVE)

@@ -113,7 +113,7 @@ class ReachTest < Minitest::Test
   def test_a_name_whose_first_address_drops_packets
     server = Granter.new(2)
     dropping do |silent|
-      Addrinfo.stub(:getaddrinfo, [silent, Addrinfo.tcp(*server.address.split(":"))]) do
+      stubbing(Addrinfo, :getaddrinfo, [silent, Addrinfo.tcp(*server.address.split(":"))]) do
         Ticketing.open("localhost:1") do |broker|
           assert(broker.acquire("k", wait: 4, lease: 30) { true })
           sleep(0.01) until server.accepted_count == 2

@@ -2,8 +2,24 @@
 
 require "json"
 require "minitest/autorun"
-require "set"
 require "ticketing"
+
+# Minitest 6 has no `stub`.
+module Stubbing
+  # Replaces a method of the object during the block. `result` is its return value, or a lambda to call.
+  def stubbing(object, name, result)
+    methods = object.singleton_class
+    original = methods.instance_method(name) if methods.method_defined?(name, false)
+    methods.remove_method(name) if original
+    methods.define_method(name) { |*all, **named| result.is_a?(Proc) ? result.call(*all, **named) : result }
+    yield
+  ensure
+    methods.remove_method(name)
+    methods.define_method(name, original) if original
+  end
+
+  Minitest::Test.include(self)
+end
 
 # The server's side of the protocol, and a reader for the golden vectors.
 module Server

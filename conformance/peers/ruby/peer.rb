@@ -3,7 +3,7 @@
 # `SET NX` and a release script on redis-rb, with a connection for each thread.
 # The contract is conformance/DRIVER.md.
 
-gem "redis", "4.8.0"
+gem "redis", "~> 6.0"
 require "redis"
 require "securerandom"
 
