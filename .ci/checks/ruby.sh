@@ -9,6 +9,13 @@ export PATH="$PROGRAMS:$PATH"
 cd clients/ruby
 
 scripts/public-api.sh
-rake gem rubocop rbs test frameworks
-"$CI_TOOLS/ruby/newest/bin/rake" test
+rake gem rubocop rbs frameworks
+
+# The tests mostly wait, so both versions run them at the same time. The newest one's output comes last.
+log=$(mktemp)
+trap 'wait; cat "$log"; rm "$log"' EXIT
+"$CI_TOOLS/ruby/newest/bin/rake" test >"$log" 2>&1 &
+rake test
+wait $!
+
 ../../tests/compatibility/released_examples.py . README.md

@@ -33,7 +33,6 @@ class HoldTest < Minitest::Test
   def assert_stopped
     @world.pass(10)
     assert_empty @world.sent
-    assert_empty @world.context.pending.grants
   end
 
   def assert_released
@@ -41,6 +40,7 @@ class HoldTest < Minitest::Test
     assert_equal ["R", 41], [release.op, release.token]
     @world.reply(connection, "R", release.request_id)
     assert_stopped
+    assert_empty @world.context.pending.grants
   end
 
   def test_a_bad_bound_is_refused

@@ -9,13 +9,15 @@ module Stubbing
   # Replaces a method of the object during the block. `result` is its return value, or a lambda to call.
   def stubbing(object, name, result)
     methods = object.singleton_class
-    original = methods.instance_method(name) if methods.method_defined?(name, false)
+    is_private = methods.private_method_defined?(name, false)
+    original = methods.instance_method(name) if is_private || methods.method_defined?(name, false)
     methods.remove_method(name) if original
     methods.define_method(name) { |*all, **named| result.is_a?(Proc) ? result.call(*all, **named) : result }
     yield
   ensure
     methods.remove_method(name)
     methods.define_method(name, original) if original
+    methods.send(:private, name) if is_private
   end
 
   Minitest::Test.include(self)
