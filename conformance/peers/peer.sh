@@ -4,6 +4,7 @@
 set -euo pipefail
 cd "$(dirname "$0")"
 . ../../.ci/lib/install.sh
+. ../../.ci/lib/gems.sh
 clients="$PWD/../../clients"
 hiredis="$CI_TOOLS/hiredis-source"
 if [ "$*" = lint ]; then
@@ -64,12 +65,9 @@ case "$1 $2" in
     ;;
   "run python" | "run python-blocking") exec "$CI_TOOLS/redis-py/bin/python" peer.py "$2" "${@:3}" ;;
 
-  "build ruby")
-    . "$clients/../.ci/lib/gems.sh"
-    # Debian 14 has the newest redis-rb.
-    debian_gems ruby/redis forky ruby-{connection-pool,redis,redis-client}
-    ;;
+  "build ruby") debian_gems ruby/redis forky ruby-{connection-pool,redis,redis-client} ;; # Debian 14 has the newest redis-rb.
   "lint ruby")
+    # shellcheck source=../../clients/ruby/scripts/env.sh
     . "$clients/ruby/scripts/env.sh"
     rubocop --cache false --config "$clients/ruby/.rubocop.yml" peer.rb
     ;;

@@ -7,6 +7,7 @@ require "scripted"
 class ExitTest < Minitest::Test
   LIBRARY = File.expand_path("../lib", __dir__)
   CLEANUP = <<~RUBY
+    $VERBOSE = nil # Hides the warning that the block has outlasted its lease.
     inside = Thread::Queue.new
     Thread.new do
       broker.acquire("k", wait: 5, lease: 1) do |ticket|
