@@ -104,7 +104,7 @@ class Driver
   rescue BadCommand, ArgumentError, KeyError
     "#{tag} error BadCommand"
   rescue Ticketing::Error => e
-    warn("#{tag}: #{e.message}")
+    warn("#{tag}: #{e.message}") unless e.is_a?(Ticketing::LeaseEndedError) # It would pass for a logged loss.
     words = [tag, "error", e.class.name.delete_prefix("Ticketing::").delete_suffix("Error")]
     words << e.code if e.is_a?(Ticketing::RejectedError)
     words << "message=#{e.message.unpack1("H*")}" if options["explain"] == "yes"
