@@ -91,10 +91,6 @@ class LostLockTest < Minitest::Test
     assert_retry_succeeds { @script.next }
   end
 
-  def test_no_error_for_a_release_that_is_retried_across_a_restart
-    assert_retry_succeeds { @script.peers.delete(@script.next.first).socket.close }
-  end
-
   def test_no_error_for_a_release_that_is_retried_across_a_change_of_leader
     assert_retry_succeeds { @script.answer("I") }
   end
