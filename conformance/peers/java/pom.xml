@@ -10,7 +10,7 @@
     <mdep.regenerateFile>true</mdep.regenerateFile>
   </properties>
   <dependencies>
-    <dependency><groupId>org.redisson</groupId><artifactId>redisson</artifactId><version>4.8.0</version></dependency>
+    <dependency><groupId>org.redisson</groupId><artifactId>redisson</artifactId><version>4.9.0</version></dependency>
   </dependencies>
   <build>
     <plugins>
