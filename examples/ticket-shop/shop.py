@@ -51,6 +51,12 @@ def look(seat, token):
     return buyer, payment
 
 
+def buyer_of(seat):
+    """Read who has bought a seat, if anyone. If you add replicas, this must ask the primary."""
+    with transaction() as execute:
+        return execute("SELECT buyer FROM seats WHERE id = ?", seat).fetchone()[0]
+
+
 def authorise(seat):
     """Reserve the money at the bank. The worker collects it later, or returns it."""
     order = {"shop": NAME, "seat": seat}
@@ -77,7 +83,9 @@ def buy(seat, buyer):
     except ticketing.TimeoutError, ticketing.InsufficientLeaseError:
         return 503, {"error": "There are other buyers ahead of you. Trying again…"}
     except ticketing.LeaseEndedError:
-        # If the database accepted the sale, it is valid, and the retry will find it.
+        # If the database accepted the sale, it is valid although the lease has ended.
+        if buyer_of(seat) == buyer:
+            return 200, {"seat": seat}
         return 503, {"error": "That took too long. Trying again…"}
     except (ticketing.TicketingError, OSError) as error:
         # After an OSError, bank or database did not answer. The worker settles an open payment.

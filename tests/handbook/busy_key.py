@@ -3,6 +3,7 @@
 import asyncio
 import os
 import signal
+from collections.abc import Awaitable, Callable
 from concurrent.futures import as_completed
 from contextlib import ExitStack
 from itertools import islice
@@ -151,6 +152,43 @@ def a_busy_second_lock_does_not_look_like_work_that_never_began(shop: Shop) -> N
     assert begun == [free_show], begun
 
 
+def an_order_that_outlasts_its_lease_is_reported_if_it_was_saved(shop: Shop) -> None:
+    async def buy_slowly(show: int, meanwhile: Callable[[], Awaitable[object]]) -> object:
+        async def choose_seats(free: list[int], count: int) -> list[int]:
+            broker: AsyncBroker = sale.app.state.broker
+            async with broker.acquire(f"show/{show}", wait=PATIENCE_SECONDS, lease=30):
+                pass
+            await meanwhile()
+            return free[:count]
+
+        with mock.patch.object(sale, "choose_seats", choose_seats):
+            try:
+                return await sale.buy(show, order, 1)
+            except HTTPException as error:
+                return error.status_code
+
+    async def rival_buys() -> None:
+        assert await asyncio.to_thread(patient.insist, contested, rival) == (200, [0])
+
+    async def buy() -> None:
+        async with (
+            asyncpg.create_pool(shop.database_url, min_size=1, max_size=1) as sale.app.state.pool,
+            AsyncBroker.from_url(shop.lock_url) as sale.app.state.broker,
+        ):
+            assert await buy_slowly(quiet, mock.AsyncMock()) == [0], "the buyer is not told"
+            assert await buy_slowly(contested, rival_buys) == 503
+
+    _, patient = shop.workers
+    quiet, contested = shop.add_show(1), shop.add_show(1)
+    order, rival = uuid4(), uuid4()
+    with mock.patch.multiple(
+        sale, LEASE_SECONDS=2, WORK_SECONDS=PATIENCE_SECONDS, ANSWER_SECONDS=PATIENCE_SECONDS
+    ):
+        asyncio.run(buy())
+    assert shop.audit(quiet) == {order: [0]}
+    assert shop.audit(contested) == {rival: [0]}
+
+
 def concurrent_cancellations_free_the_seats_once(shop: Shop) -> None:
     plain, _ = shop.workers
     show, other_show, order = shop.add_show(2), shop.add_show(1), uuid4()
@@ -187,6 +225,7 @@ with open_shop(["plain", "patient"]) as opened:
         a_write_that_hangs_has_an_unknown_outcome,
         connections_that_hang_are_replaced,
         a_busy_second_lock_does_not_look_like_work_that_never_began,
+        an_order_that_outlasts_its_lease_is_reported_if_it_was_saved,
         concurrent_cancellations_free_the_seats_once,
         other_failures_do_not_look_like_a_sell_out,
     ):

@@ -23,7 +23,7 @@ from databases import postgresql
 from django import db
 from django.conf import settings
 from django.core.management import call_command
-from django.test import Client
+from django.test import Client, override_settings
 from recipes import around_payment, recipe, seats_table, statements
 from sqlalchemy import orm
 from ticketing import Broker
@@ -31,6 +31,7 @@ from ticketing import Broker
 BUYER_COUNT = 6
 # Only a test that fails waits this long.
 PATIENCE_SECONDS = 120
+SHORT_LEASE_SECONDS = 2
 # This refuses late holders, but trusts what the program has read. The test must see it fail.
 FENCE_ALONE = "UPDATE seats SET owner = $owner, fence = $token WHERE id = 5 AND fence <= $token;"
 
@@ -135,12 +136,13 @@ def check_statements(url):
                 print(f"frameworks: {name}, sells the seat once", flush=True)
 
 
-def check_view(shop, payments):
-    def post(seat, order, is_error_raised=True):
-        with contextlib.closing(db.connection):
-            client = Client(raise_request_exception=is_error_raised)
-            return client.post(f"/seats/{seat}/orders/{order}").status_code
+def post(seat, order, is_error_raised=True):
+    with contextlib.closing(db.connection):
+        client = Client(raise_request_exception=is_error_raised)
+        return client.post(f"/seats/{seat}/orders/{order}").status_code
 
+
+def check_view(shop, payments):
     def charge(seat, order):
         assert not db.connection.in_atomic_block
         return f"payment of {order}"
@@ -182,6 +184,48 @@ def check_view(shop, payments):
     print("frameworks: the Django view sells the seat once", flush=True)
 
 
+def check_overruns(shop, payments):
+    """The payment outlasts the lease, and the lock's next holder does nothing, claims or buys."""
+
+    def buy_slowly(seat, next_holder):
+        def charge(seat, order):
+            payments.charge.side_effect = lambda *_: "rival's payment"
+            with acquire(f"seat-{seat}", wait=PATIENCE_SECONDS, lease=PATIENCE_SECONDS) as ticket:
+                next_holder(seat, ticket.token)
+            return "slow payment"
+
+        def acquire_briefly(key, **times):
+            return acquire(key, wait=PATIENCE_SECONDS, lease=SHORT_LEASE_SECONDS)
+
+        shop.Seat.objects.create(pk=seat)
+        payments.reset_mock()
+        payments.charge.side_effect = charge
+        missing_replica = mock.Mock(spec=["db_for_read"], db_for_read=lambda *_, **__: "replica")
+        with (
+            mock.patch.object(shop, "broker", mock.Mock(acquire=acquire_briefly)),
+            override_settings(DATABASE_ROUTERS=[missing_replica]),
+        ):
+            return post(seat, order)
+
+    def claim(seat, token):
+        shop.Seat.objects.filter(pk=seat).update(fence=token)
+
+    acquire = shop.broker.acquire
+    order = uuid.uuid4()
+
+    assert buy_slowly(11, lambda seat, token: None) == 200, "the buyer is not told of the sale"
+    payments.charge.assert_called_once()
+    payments.refund.assert_not_called()
+
+    assert buy_slowly(12, claim) == 503, "a seat that was only claimed is not sold"
+    payments.refund.assert_called_once_with("slow payment")
+
+    assert buy_slowly(13, lambda seat, token: shop.sell(seat, uuid.uuid4(), token)) == 503
+    payments.refund.assert_called_once_with("slow payment")
+    assert post(13, order) == 409
+    print("frameworks: the Django view reports a sale that outlasts its lease", flush=True)
+
+
 def main():
     with postgresql() as url, tempfile.TemporaryDirectory() as directory:
         application = pathlib.Path(directory, "hall")
@@ -202,6 +246,7 @@ def main():
         with shop.broker, contextlib.closing(db.connection):
             check_statements(url)
             check_view(shop, payments)
+            check_overruns(shop, payments)
             refund_job.check(shop)
 
 

@@ -54,15 +54,16 @@ async fn handle(
     State(shop): State<Shop>,
     Path((seat, order)): Path<(u32, String)>,
 ) -> (StatusCode, &'static str) {
+    const SOLD: (StatusCode, &str) = (StatusCode::OK, "The seat is yours.\n");
     const RETRY: (StatusCode, &str) = (StatusCode::SERVICE_UNAVAILABLE, "Retry this order.\n");
-    match buy(shop, seat, order).await {
-        Ok(Outcome::Sold) => (StatusCode::OK, "The seat is yours.\n"),
+    match buy(shop.clone(), seat, order.clone()).await {
+        Ok(Outcome::Sold) => SOLD,
         Ok(Outcome::Taken) => (StatusCode::CONFLICT, "The seat is taken.\n"),
         Ok(Outcome::Overtaken) => RETRY,
-        // After `LeaseEnded`, the sale may have succeeded. A retry of the order will show that.
         Err(error) => {
             eprintln!("seat {seat}: {error}");
-            RETRY
+            // After `LeaseEnded`, the sale may have succeeded anyway, so read the seat again.
+            if shop.seats.is_sold_to(seat, &order) { SOLD } else { RETRY }
         }
     }
 }

@@ -46,6 +46,11 @@ pub(crate) async fn sell(
 }
 
 impl Seats {
+    /// Whether the order has bought the seat. With a real database, ask the primary, not a replica.
+    pub(crate) fn is_sold_to(&self, seat: u32, order: &str) -> bool {
+        self.update(seat, |row| row.owner.as_deref() == Some(order))
+    }
+
     /// Stores the token in a free seat, or returns the outcome if there is nothing to pay for.
     fn claim(&self, seat: u32, order: &str, token: u64) -> Result<(), Outcome> {
         self.update(seat, |row| match &row.owner {

@@ -1,12 +1,14 @@
-//! Runs the example against a real server, with buyers who disconnect and a stop during a sale.
+//! Runs the example against a real server, with disconnects, lost locks and a stop during a sale.
 #![cfg(unix)]
 
 use std::io::{self, BufRead, BufReader, Write};
 use std::net::TcpStream;
+use std::path::PathBuf;
 use std::process::{Command, Stdio};
 use std::sync::mpsc::{self, Receiver};
 use std::thread;
 use std::time::Duration;
+use tempfile::TempDir;
 use ticketing_client::{AcquireOptions, Broker, Ticket};
 use ticketing_conformance::program::program;
 use ticketing_test_servers::{Http, Process, connect, wait_until};
@@ -22,24 +24,31 @@ const LEAVING_TIME_MAX: Duration = Duration::from_secs(8);
 struct Shop {
     process: Process,
     output: Receiver<String>,
-    url: String,
     runtime: Runtime,
-    server: Process,
+    server: Server,
+}
+
+struct Server {
+    process: Process,
+    url: String,
+    program: PathBuf,
+    /// Contains the admin socket.
+    directory: TempDir,
 }
 
 impl Shop {
     fn start() -> Self {
         let runtime = Runtime::new().expect("a runtime");
-        let (server, url) = start_server(&runtime);
+        let server = Server::start(&runtime);
 
         let (reader, writer) = io::pipe().expect("a pipe");
-        let mut process = start_example(&url, writer);
+        let mut process = start_example(&server.url, writer);
         let (lines, output) = mpsc::channel();
         thread::spawn(move || {
             BufReader::new(reader).lines().map_while(Result::ok).try_for_each(|it| lines.send(it))
         });
         process.line = output.recv_timeout(PATIENCE).expect("the example listens");
-        Self { process, output, url, runtime, server }
+        Self { process, output, runtime, server }
     }
 
     /// Orders seat 5. Dropping the result disconnects the buyer.
@@ -59,12 +68,13 @@ impl Shop {
 
     fn take_free_key(&self) -> Ticket {
         let options = AcquireOptions::new().wait(Duration::ZERO);
-        let acquire = async { Broker::from_url(&self.url)?.acquire("seat-5", options).await };
+        let url = &self.server.url;
+        let acquire = async { Broker::from_url(url)?.acquire("seat-5", options).await };
         self.runtime.block_on(acquire).expect("the key is free")
     }
 
     fn waiter_count(&self) -> f64 {
-        let response = Http::of(&self.server.line).expect("a listener").get("/metrics");
+        let response = Http::of(&self.server.process.line).expect("a listener").get("/metrics");
         response.expect("a response").metric("waiters").expect("a known metric")
     }
 
@@ -78,14 +88,34 @@ impl Shop {
     }
 }
 
-/// Starts a lock server, and returns it with its URL.
-fn start_server(runtime: &Runtime) -> (Process, String) {
-    let built = runtime.block_on(program("CONFORMANCE_SERVER", &["--bin", "ticketing-server"]));
-    let mut command = Command::new(built.expect("the server builds"));
-    command.args(["--listen=127.0.0.1:0", "--http-listen=127.0.0.1:0", "--log=warn"]);
-    let server = Process::start(&mut command).expect("the server starts");
-    let url = format!("ticketing://{}", server.addresses()[0]);
-    (server, url)
+impl Server {
+    fn start(runtime: &Runtime) -> Self {
+        let built = runtime.block_on(program("CONFORMANCE_SERVER", &["--bin", "ticketing-server"]));
+        let program = built.expect("the server builds");
+        let directory = tempfile::tempdir().expect("a directory");
+
+        let mut command = Command::new(&program);
+        command.args(["--listen=127.0.0.1:0", "--http-listen=127.0.0.1:0", "--log=warn"]);
+        command.arg("--admin-socket").arg(directory.path().join("admin"));
+        let process = Process::start(&mut command).expect("the server starts");
+        let url = format!("ticketing://{}", process.addresses()[0]);
+        Self { process, url, program, directory }
+    }
+
+    /// Takes seat 5's lock from its holder. That is quicker than waiting for the example's lease.
+    fn free_key(&self) {
+        let table = self.operate(&["locks", "seat-5"]);
+        let token = table.lines().nth(1).and_then(|row| row.split_whitespace().nth(1));
+        self.operate(&["release", "seat-5", "--token", token.expect("a holder")]);
+    }
+
+    fn operate(&self, arguments: &[&str]) -> String {
+        let mut command = Command::new(&self.program);
+        command.args(arguments).arg("--admin-socket").arg(self.directory.path().join("admin"));
+        let output = command.output().expect("the command starts");
+        assert!(output.status.success(), "{output:?}");
+        String::from_utf8(output.stdout).expect("text")
+    }
 }
 
 fn start_example(url: &str, output: impl Into<Stdio>) -> Process {
@@ -122,6 +152,28 @@ fn a_waiter_who_disconnects_leaves_the_queue_and_is_not_charged() {
 }
 
 #[test]
+fn a_sale_that_succeeds_after_losing_its_lock_is_reported() {
+    let shop = Shop::start();
+    let buyer = shop.begin_sale("first");
+    shop.server.free_key();
+    assert_eq!(status(buyer), "200 OK");
+    assert_eq!(shop.stop(), ["seat 5: sold to first"]);
+}
+
+#[test]
+fn a_sale_that_loses_its_lock_to_a_rival_is_not_reported() {
+    let shop = Shop::start();
+    let buyer = shop.begin_sale("first");
+    shop.server.free_key();
+    let rival = shop.begin_sale("second");
+    assert_eq!(status(buyer), "503 Service Unavailable");
+    assert_eq!(status(rival), "200 OK");
+    let mut output = shop.stop();
+    output.sort();
+    assert_eq!(output, ["seat 5: refunding first", "seat 5: sold to second"]);
+}
+
+#[test]
 fn sigterm_lets_a_sale_finish_and_answers_its_buyer() {
     let shop = Shop::start();
     let buyer = shop.begin_sale("first");
@@ -142,12 +194,12 @@ fn sigterm_lets_a_sale_finish_whose_buyer_has_disconnected() {
 fn both_signals_are_caught_before_a_sale_can_begin() {
     const SIGINT_AND_SIGTERM: u64 = 1 << (2 - 1) | 1 << (15 - 1);
 
-    let (_server, url) = start_server(&Runtime::new().expect("a runtime"));
+    let server = Server::start(&Runtime::new().expect("a runtime"));
     let (_reader, mut writer) = std::os::unix::net::UnixStream::pair().expect("a pair");
     writer.set_nonblocking(true).expect("a socket");
     while writer.write(b"\n").is_ok() {}
     writer.set_nonblocking(false).expect("a socket");
-    let example = start_example(&url, std::os::fd::OwnedFd::from(writer));
+    let example = start_example(&server.url, std::os::fd::OwnedFd::from(writer));
 
     let caught = || {
         let status = std::fs::read_to_string(format!("/proc/{}/status", example.id())).ok()?;
