@@ -4,7 +4,11 @@ set -euo pipefail
 . "$(dirname "$0")/../lib/install.sh"
 
 program openssl openssl
-conda_forge dotnet dotnet-sdk=8.0.408 dotnet-aspnetcore=8.0.15
+conda_forge dotnet dotnet-sdk=10.0.401
+# conda-forge's ASP.NET Core pins an older patch of the runtime than the SDK does, so the two can't share a folder.
+conda_forge aspnetcore dotnet-aspnetcore=10.0.0
+shared=lib/dotnet/shared/Microsoft.AspNetCore.App
+[ -e "$CI_TOOLS/dotnet/$shared" ] || ln -sfr "$CI_TOOLS/aspnetcore/$shared" "$CI_TOOLS/dotnet/$shared"
 [ -e "$CI_TOOLS/bin/dotnet" ] || ln -sf ../dotnet/lib/dotnet/dotnet "$CI_TOOLS/bin/dotnet"
 
 # The checks need no NuGet server, and Debian has only NUnit 2. This package of Microsoft's contains NUnit 3.13.2.

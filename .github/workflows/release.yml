@@ -50,8 +50,6 @@ jobs:
         if: github.ref_type == 'tag'
         run: grep --fixed-strings --line-regexp "version = \"${GITHUB_REF_NAME#v}\"" packaging/project.toml
       - run: .ci/checks/packages.sh
-        env:
-          WITH_NUGET: "1"
       - run: .ci/checks/hosts.sh target/packages
       - uses: actions/upload-artifact@v7
         with:

@@ -190,7 +190,7 @@ try_csharp() {
 <Project Sdk="Microsoft.NET.Sdk">
   <PropertyGroup>
     <OutputType>Exe</OutputType>
-    <TargetFramework>net8.0</TargetFramework>
+    <TargetFramework>net10.0</TargetFramework>
     <UseAppHost>false</UseAppHost>
   </PropertyGroup>
 </Project>
@@ -198,13 +198,13 @@ XML
   follow clients/csharp dotnet
   program clients/csharp Program.cs
   dotnet build "${BUILD_FLAGS[@]}"
-  locks dotnet bin/Debug/net8.0/Example.dll
+  locks dotnet bin/Debug/net10.0/Example.dll
 
   follow clients/csharp/distributed-lock dotnet
   rm Program.cs
   program clients/csharp/distributed-lock Provider.cs
   dotnet build "${BUILD_FLAGS[@]}"
-  locks "$packages/ticketing-server" dev --long-holds -- dotnet bin/Debug/net8.0/Example.dll
+  locks "$packages/ticketing-server" dev --long-holds -- dotnet bin/Debug/net10.0/Example.dll
 }
 
 # No command can reach another repository than the local one.

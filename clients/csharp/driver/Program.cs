@@ -60,7 +60,7 @@ namespace Ticketing.Conformance
         {
             string Explanation(Exception failure) =>
                 words.Contains("explain=yes")
-                    ? " message=" + string.Concat(Encoding.UTF8.GetBytes(failure.Message).Select(digits => digits.ToString("x2")))
+                    ? " message=" + Convert.ToHexStringLower(Encoding.UTF8.GetBytes(failure.Message))
                     : "";
 
             string outcome;
@@ -129,8 +129,8 @@ namespace Ticketing.Conformance
                     ReleaseOutcome outcome = await Find(Tickets, options["ticket"]).ReleaseAsync();
                     return outcome == ReleaseOutcome.Released ? "released" : "not-held";
                 case "lease-end":
-                    var ended = new TaskCompletionSource<bool>();
-                    using (Find(Tickets, options["ticket"]).LeaseEnd.Register(() => ended.SetResult(true)))
+                    var ended = new TaskCompletionSource();
+                    using (Find(Tickets, options["ticket"]).LeaseEnd.Register(() => ended.SetResult()))
                     {
                         await ended.Task;
                     }
@@ -296,19 +296,13 @@ namespace Ticketing.Conformance
             }
         }
 
-        private static byte[] Bytes(string hex)
-        {
-            string digits = hex == "-" ? "" : hex;
-            return Enumerable.Range(0, digits.Length / 2)
-                .Select(index => byte.Parse(digits.Substring(2 * index, 2), NumberStyles.HexNumber, CultureInfo.InvariantCulture))
-                .ToArray();
-        }
+        private static byte[] Bytes(string hex) => hex == "-" ? [] : Convert.FromHexString(hex);
 
         private static TimeSpan Milliseconds(string text) =>
             TimeSpan.FromMilliseconds(long.Parse(text, CultureInfo.InvariantCulture));
 
         private static T Find<T>(ConcurrentDictionary<string, T> map, string tag) =>
-            map.TryGetValue(tag, out T found) ? found : throw new BadCommand();
+            map.TryGetValue(tag, out T? found) ? found : throw new BadCommand();
 
         private sealed class BadCommand : Exception
         {

@@ -3,4 +3,4 @@
 set -eu
 cd "$(dirname "$0")/.."
 . scripts/env.sh
-exec dotnet driver/bin/Release/net8.0/Driver.dll
+exec dotnet driver/bin/Release/net10.0/Driver.dll

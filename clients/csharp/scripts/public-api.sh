@@ -7,5 +7,5 @@ cd "$(dirname "$0")/.."
 . scripts/env.sh
 [ -n "${IS_BUILT:-}" ] || dotnet build "${BUILD_FLAGS[@]}" tests
 
-entries="$(dotnet tests/bin/Debug/net8.0/Ticketing.Tests.dll --public-api)"
+entries="$(dotnet tests/bin/Debug/net10.0/Ticketing.Tests.dll --public-api)"
 ../scripts/compare-api.sh public-api.txt clients/csharp/scripts/public-api.sh "$@" <<<"$entries"

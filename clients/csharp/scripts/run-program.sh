@@ -7,13 +7,13 @@ source_file="${1:?usage: run-program.sh FILE}"
 client="$(cd "$(dirname "$0")/.." && pwd)"
 # shellcheck source=/dev/null
 . "$client/scripts/env.sh"
-program="$client/${BUILT_PROGRAM:-tests/bin/Debug/net8.0/Ticketing.Tests}"
+program="$client/${BUILT_PROGRAM:-tests/bin/Debug/net10.0/Ticketing.Tests}"
 built="${program%/*}"
 work="$(mktemp --directory)"
 trap 'rm -rf "$work"' EXIT
 
 libraries=("$(newest runtimes)"/*.dll)
-compile=(dotnet "$(newest sdks)/Roslyn/bincore/csc.dll" -nologo -noconfig -langversion:8.0 -nullable:enable "${libraries[@]/#/-r:}")
+compile=(dotnet "$(newest sdks)/Roslyn/bincore/csc.dll" -nologo -noconfig -nullable:enable "${libraries[@]/#/-r:}")
 [ -z "${COMPILER_PIPE:-}" ] || compile+=("-shared:$COMPILER_PIPE")
 
 cp "$built"/*.dll "$work"

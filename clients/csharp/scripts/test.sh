@@ -4,4 +4,4 @@ set -eu
 cd "$(dirname "$0")/.."
 . scripts/env.sh
 dotnet build "${BUILD_FLAGS[@]}" tests
-dotnet tests/bin/Debug/net8.0/Ticketing.Tests.dll
+dotnet tests/bin/Debug/net10.0/Ticketing.Tests.dll

@@ -16,7 +16,7 @@ cat >Example.csproj <<XML
 <Project Sdk="Microsoft.NET.Sdk">
   <PropertyGroup>
     <OutputType>Exe</OutputType>
-    <TargetFramework>net8.0</TargetFramework>
+    <TargetFramework>net10.0</TargetFramework>
     <UseAppHost>false</UseAppHost>
   </PropertyGroup>
   <ItemGroup>
@@ -25,7 +25,7 @@ cat >Example.csproj <<XML
 </Project>
 XML
 dotnet build "${BUILD_FLAGS[@]}" >&2
-dotnet bin/Debug/net8.0/Example.dll
+dotnet bin/Debug/net10.0/Example.dll
 
 # The same with the provider for DistributedLock, whose dependency is the stand-in.
 stand_in="$work/obj/stand-in"
@@ -37,4 +37,4 @@ sed -i 's|"ticketing-client"|"ticketing-client-distributedlock"|' Example.csproj
 rm Program.cs
 client="$client/distributed-lock" program Provider.cs
 dotnet build "${BUILD_FLAGS[@]}" >&2
-dotnet bin/Debug/net8.0/Example.dll
+dotnet bin/Debug/net10.0/Example.dll

@@ -26,7 +26,7 @@ namespace Ticketing
 
         internal bool IsDisposed => isDisposed;
 
-        public int CompareTo(Alarm other) => DueAt != other.DueAt ? DueAt.CompareTo(other.DueAt) : number.CompareTo(other.number);
+        public int CompareTo(Alarm? other) => DueAt != other!.DueAt ? DueAt.CompareTo(other.DueAt) : number.CompareTo(other.number);
 
         public void Dispose()
         {

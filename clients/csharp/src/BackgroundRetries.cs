@@ -57,7 +57,7 @@ namespace Ticketing
         {
             lock (releases)
             {
-                if (releases.Remove(keys, out Release release))
+                if (releases.Remove(keys, out Release? release))
                 {
                     release.Stop();
                 }

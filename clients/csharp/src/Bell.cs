@@ -29,7 +29,7 @@ namespace Ticketing
         ValueTaskSourceStatus IValueTaskSource.GetStatus(short token) => waiter.GetStatus(token);
 
         void IValueTaskSource.OnCompleted(
-            Action<object> continuation, object state, short token, ValueTaskSourceOnCompletedFlags flags) =>
+            Action<object?> continuation, object? state, short token, ValueTaskSourceOnCompletedFlags flags) =>
             waiter.OnCompleted(continuation, state, token, flags);
 
         internal void Ring()
@@ -46,7 +46,7 @@ namespace Ticketing
         }
 
         internal CancellationTokenRegistration RingOn(CancellationToken token) =>
-            token.Register(bell => ((Bell)bell).Ring(), this);
+            token.Register(bell => ((Bell)bell!).Ring(), this);
 
         internal ValueTask Wait()
         {

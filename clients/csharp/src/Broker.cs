@@ -285,10 +285,7 @@ namespace Ticketing
 
         private Task<Ticket> Start(byte[][] keys, AcquireOptions options, CancellationToken cancellationToken)
         {
-            if (options is null)
-            {
-                throw new ArgumentNullException(nameof(options));
-            }
+            ArgumentNullException.ThrowIfNull(options);
 
             TimeSpan begin = Clock.Now;
             Task<Ticket> acquire = Loop.Shared.Run(() => Acquire(keys, options, cancellationToken));

@@ -71,7 +71,7 @@ namespace Ticketing
             try
             {
                 byte[] encoded = Convert.FromBase64String(Regex.Replace(lines, @"\s+", ""));
-                return encoded.Length > 0 ? new X509Certificate2(encoded) : null;
+                return encoded.Length > 0 ? X509CertificateLoader.LoadCertificate(encoded) : null;
             }
             catch (Exception damaged) when (damaged is FormatException || damaged is CryptographicException)
             {

@@ -1,6 +1,4 @@
 using System;
-using System.Diagnostics;
-using System.Globalization;
 using System.IO;
 using System.Net;
 using System.Text;
@@ -23,7 +21,7 @@ namespace Ticketing
             // Dns.GetHostName makes no DNS query. Environment.MachineName would cut the name at the first dot.
             return (variables(Variable) ?? Environment.GetEnvironmentVariable(Variable)) is string value
                 ? Checked(value, Variable)
-                : Default(Dns.GetHostName, ProcessId, () => Path.GetFileName(Environment.GetCommandLineArgs()[0]));
+                : Default(Dns.GetHostName, () => $"{Environment.ProcessId}", () => Path.GetFileName(Environment.GetCommandLineArgs()[0]));
         }
 
         internal static string Default(Func<string> host, Func<string> pid, Func<string> program) =>
@@ -51,12 +49,6 @@ namespace Ticketing
             Require(bytes.Length <= Limits.ClientNameSizeBytesMax, "it is too long");
 
             return name.Equals("off", StringComparison.OrdinalIgnoreCase) ? null : name;
-        }
-
-        private static string ProcessId()
-        {
-            using Process process = Process.GetCurrentProcess();
-            return process.Id.ToString(CultureInfo.InvariantCulture);
         }
 
         private static string Part(Func<string> source)

@@ -6,8 +6,6 @@ namespace Ticketing
     /// <summary>The monotonic clock.</summary>
     internal static class Clock
     {
-        private static readonly double TicksPerTimestamp = (double)TimeSpan.TicksPerSecond / Stopwatch.Frequency;
-
-        internal static TimeSpan Now => TimeSpan.FromTicks((long)(Stopwatch.GetTimestamp() * TicksPerTimestamp));
+        internal static TimeSpan Now => Stopwatch.GetElapsedTime(startingTimestamp: 0);
     }
 }

@@ -4,7 +4,6 @@ using System.IO;
 using System.Linq;
 using System.Net;
 using System.Net.Sockets;
-using System.Runtime.InteropServices;
 using System.Threading;
 using System.Threading.Tasks;
 
@@ -32,22 +31,22 @@ namespace Ticketing
         /// <summary>The node's slot (its index in the cluster) from the server's hello, or 255 for a single server.</summary>
         internal byte Slot { get; }
 
-        /// <summary>Closes a socket, and waits until the calls that block on it have ended.</summary>
-        internal static void Abort(Socket socket)
-        {
-            // On Unix before .NET 5, disposing a socket doesn't wake the calls that are blocked on it.
-            ShutDown(socket);
-            socket.Dispose();
-        }
-
         /// <summary>
         /// Wakes the calls that are blocked on the socket. This doesn't wait for their threads, so it is safe to call on the
         /// shared event loop, which must not block.
         /// </summary>
         internal void Interrupt()
         {
-            ShutDown(Socket);
-            if (RuntimeInformation.IsOSPlatform(OSPlatform.Windows))
+            try
+            {
+                Socket.Shutdown(SocketShutdown.Both);
+            }
+            catch (Exception closed) when (closed is SocketException or ObjectDisposedException)
+            {
+                // The socket isn't connected, so there is nothing to shut down.
+            }
+
+            if (OperatingSystem.IsWindows())
             {
                 // On Windows, a shutdown doesn't interrupt a call that is already blocked.
                 Socket.Dispose();
@@ -66,18 +65,6 @@ namespace Ticketing
                 return false;
             }
         }
-
-        private static void ShutDown(Socket socket)
-        {
-            try
-            {
-                socket.Shutdown(SocketShutdown.Both);
-            }
-            catch (Exception closed) when (closed is SocketException || closed is ObjectDisposedException)
-            {
-                // The socket isn't connected, so there is nothing to shut down.
-            }
-        }
     }
 
     /// <summary>
@@ -88,14 +75,9 @@ namespace Ticketing
     {
         internal const string StillConnecting = "the wait ended while the connection was still being made; wait longer";
 
-        // .NET has these options, but .NET Standard 2.1 has no names for them.
-        private const SocketOptionName TcpKeepAliveTime = (SocketOptionName)3;
-        private const SocketOptionName TcpKeepAliveRetryCount = (SocketOptionName)16;
-        private const SocketOptionName TcpKeepAliveInterval = (SocketOptionName)17;
-
         private const string IssuerHint =
             "; if both do, .NET may be waiting for an issuer URL in the server's certificate: give the server its whole chain, "
-            + "and add the root CA to the CA file, or before .NET 7 to the system's store";
+            + "and add the root CA to the CA file, or to the system's store if you use none";
 
         private const string NoVerdict =
             "the server closed the connection without a result; it has reached its connection limit or is stopping: check its log";
@@ -180,7 +162,7 @@ namespace Ticketing
                 while (addresses.Count + attempts.Count > 0)
                 {
                     closing.ThrowIfCancellationRequested();
-                    if (addresses.TryDequeue(out IPAddress address))
+                    if (addresses.TryDequeue(out IPAddress? address))
                     {
                         attempts.Add(OwnThread.Run("dial", () => Connect(address, early)));
                     }
@@ -244,9 +226,9 @@ namespace Ticketing
             socket.SetSocketOption(SocketOptionLevel.Socket, SocketOptionName.KeepAlive, true);
             try
             {
-                socket.SetSocketOption(SocketOptionLevel.Tcp, TcpKeepAliveTime, Limits.KeepAliveIdleSeconds);
-                socket.SetSocketOption(SocketOptionLevel.Tcp, TcpKeepAliveInterval, Limits.KeepAliveIntervalSeconds);
-                socket.SetSocketOption(SocketOptionLevel.Tcp, TcpKeepAliveRetryCount, Limits.KeepAliveCount);
+                socket.SetSocketOption(SocketOptionLevel.Tcp, SocketOptionName.TcpKeepAliveTime, Limits.KeepAliveIdleSeconds);
+                socket.SetSocketOption(SocketOptionLevel.Tcp, SocketOptionName.TcpKeepAliveInterval, Limits.KeepAliveIntervalSeconds);
+                socket.SetSocketOption(SocketOptionLevel.Tcp, SocketOptionName.TcpKeepAliveRetryCount, Limits.KeepAliveCount);
             }
             catch (SocketException)
             {
@@ -263,10 +245,17 @@ namespace Ticketing
             }
 
             var hello = new byte[Handshake.HelloSize];
-            ReadExactly(stream, hello.AsSpan(0, 1));
-            isGreeted = true;
-            isSilent = false;
-            ReadExactly(stream, hello.AsSpan(1));
+            try
+            {
+                stream.ReadExactly(hello.AsSpan(0, 1));
+                isGreeted = true;
+                isSilent = false;
+                stream.ReadExactly(hello.AsSpan(1));
+            }
+            catch (EndOfStreamException)
+            {
+                throw new EndOfStreamException("handshake: the server closed the connection; check that both sides use TLS or neither");
+            }
 
             byte[] proof = Handshake.Prove(hello, settings.Identity, settings.Token);
             checkSlot(Handshake.Slot(hello));
@@ -284,7 +273,7 @@ namespace Ticketing
             TimeSpan time, string message, Socket socket, Func<Socket, T> step, CancellationToken closing)
         {
             TimeSpan end = Clock.Now + time;
-            using var watchdog = new Alarm(() => Link.Abort(socket));
+            using var watchdog = new Alarm(socket.Dispose);
             watchdog.Set(time);
 
             using (closing.Register(watchdog.Call))
@@ -311,22 +300,12 @@ namespace Ticketing
             try
             {
                 var verdict = new byte[1];
-                ReadExactly(stream, verdict);
+                stream.ReadExactly(verdict);
                 return verdict[0];
             }
             catch (IOException closed)
             {
                 throw new IOException(NoVerdict, closed);
-            }
-        }
-
-        private static void ReadExactly(Stream stream, Span<byte> buffer)
-        {
-            for (int filled = 0; filled < buffer.Length;)
-            {
-                int count = stream.Read(buffer.Slice(filled));
-                filled += count > 0 ? count : throw new EndOfStreamException(
-                    "handshake: the server closed the connection; check that both sides use TLS or neither");
             }
         }
     }

@@ -35,11 +35,7 @@ namespace Ticketing
 
         internal byte Mode => SlotCount == 0 ? SingleMode : ClusterMode;
 
-        internal static Identity Single()
-        {
-            using SHA256 sha = SHA256.Create();
-            return new Identity(0, sha.ComputeHash(Encoding.ASCII.GetBytes("ticketing/single/v3")));
-        }
+        internal static Identity Single() => new Identity(0, SHA256.HashData("ticketing/single/v3"u8));
 
         internal static Identity Member(int slotCount, byte[] fingerprint) => new Identity(slotCount, fingerprint);
     }
@@ -93,15 +89,8 @@ namespace Ticketing
                     + "use one address for a single server, or those of all nodes of a cluster with its fingerprint");
             }
 
-            using var message = new MemoryStream();
-            message.Write(ProofDomain, 0, ProofDomain.Length);
-            message.Write(new byte[] { 0, (byte)Version, expected.Mode }, 0, 3);
-            message.Write(expected.Fingerprint, 0, expected.Fingerprint.Length);
-            message.WriteByte(slot);
-            message.Write(hello, NonceOffset, HelloSize - NonceOffset);
-
-            using var hmac = new HMACSHA256(token);
-            return hmac.ComputeHash(message.ToArray());
+            byte[] message = [.. ProofDomain, 0, (byte)Version, expected.Mode, .. expected.Fingerprint, slot, .. Nonce(hello)];
+            return HMACSHA256.HashData(token, message);
         }
 
         /// <summary>Throws unless the server has accepted the proof.</summary>

@@ -1,6 +1,5 @@
 using System;
 using System.Collections.Generic;
-using System.Linq;
 using System.Security.Cryptography;
 using System.Text;
 using System.Text.RegularExpressions;
@@ -15,10 +14,7 @@ namespace Ticketing
         /// <summary>Validates a key and returns its UTF-8 bytes.</summary>
         internal static byte[] Checked(string key)
         {
-            if (key is null)
-            {
-                throw new ArgumentNullException(nameof(key));
-            }
+            ArgumentNullException.ThrowIfNull(key);
 
             byte[] bytes;
             try
@@ -44,10 +40,7 @@ namespace Ticketing
         /// <summary>Returns the keys of a set in ascending byte order without duplicates.</summary>
         internal static byte[][] CheckedSet(IEnumerable<string> keys)
         {
-            if (keys is null)
-            {
-                throw new ArgumentNullException(nameof(keys));
-            }
+            ArgumentNullException.ThrowIfNull(keys);
 
             var sorted = new SortedSet<byte[]>(new Bytewise());
             foreach (string key in keys)
@@ -82,8 +75,7 @@ namespace Ticketing
                 headSize--;
             }
 
-            using var hash = SHA256.Create();
-            return Strict.GetString(bytes, 0, headSize) + "#" + string.Concat(hash.ComputeHash(bytes).Select(next => $"{next:x2}"));
+            return Strict.GetString(bytes, 0, headSize) + "#" + Convert.ToHexStringLower(SHA256.HashData(bytes));
         }
 
         /// <summary>Formats the keys for an error or warning: quoted, escaped and separated by commas.</summary>
@@ -114,7 +106,7 @@ namespace Ticketing
 
         private sealed class Bytewise : IComparer<byte[]>
         {
-            public int Compare(byte[] left, byte[] right) => left.AsSpan().SequenceCompareTo(right);
+            public int Compare(byte[]? left, byte[]? right) => left.AsSpan().SequenceCompareTo(right);
         }
     }
 }

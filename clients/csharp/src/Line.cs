@@ -40,7 +40,7 @@ namespace Ticketing
         {
             lock (gate)
             {
-                return Rejoin(number, places.Count == 0 ? Clock.Now : places.Max.DueAt, send);
+                return Rejoin(number, places.Count == 0 ? Clock.Now : places.Max!.DueAt, send);
             }
         }
 
@@ -82,7 +82,7 @@ namespace Ticketing
             {
                 if (places.Count > 0 && current() != null)
                 {
-                    alarm.Set(places.Min.DueAt - Clock.Now);
+                    alarm.Set(places.Min!.DueAt - Clock.Now);
                 }
             }
         }
@@ -129,7 +129,7 @@ namespace Ticketing
 
             internal Action<Session> Send { get; }
 
-            public int CompareTo(Place other) => (DueAt, Number).CompareTo((other.DueAt, other.Number));
+            public int CompareTo(Place? other) => (DueAt, Number).CompareTo((other!.DueAt, other.Number));
         }
     }
 }

@@ -95,7 +95,7 @@ namespace Ticketing
             var copy = new TaskCompletionSource<T>(TaskCreationOptions.RunContinuationsAsynchronously);
             task.GetAwaiter().UnsafeOnCompleted(() => _ = task.Status switch
             {
-                TaskStatus.Faulted => copy.TrySetException(task.Exception.InnerExceptions),
+                TaskStatus.Faulted => copy.TrySetException(task.Exception!.InnerExceptions),
                 TaskStatus.Canceled => copy.TrySetCanceled(new TaskCanceledException(task).CancellationToken),
                 _ => copy.TrySetResult(task.Result),
             });
@@ -131,7 +131,7 @@ namespace Ticketing
                 while (alarms.Min is { } first && first.DueAt <= now)
                 {
                     alarms.Remove(first);
-                    ready.Enqueue((alarm => ((Alarm)alarm).Call(), first));
+                    ready.Enqueue((alarm => ((Alarm)alarm!).Call(), first));
                 }
 
                 if (!ready.TryDequeue(out next))

@@ -17,8 +17,8 @@ namespace Ticketing
                 + "when it was released; another client may have acquired it while the work was running";
             try
             {
-                var overdue = new TaskCompletionSource<bool>();
-                using var alarm = new Alarm(() => overdue.SetResult(true));
+                var overdue = new TaskCompletionSource();
+                using var alarm = new Alarm(() => overdue.SetResult());
                 alarm.Set(Limits.WarningWriteMax);
 
                 Task written = OwnThread.Run("warn", () => Console.Error.WriteLine(line));

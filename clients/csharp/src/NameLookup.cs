@@ -30,7 +30,7 @@ namespace Ticketing
 
         internal IPAddress[] Find(CancellationToken closing)
         {
-            if (IPAddress.TryParse(host, out IPAddress numeric))
+            if (IPAddress.TryParse(host, out IPAddress? numeric))
             {
                 return new[] { numeric };
             }

@@ -289,7 +289,7 @@ namespace Ticketing
         internal int Port { get; }
 
         internal bool IsLoopback =>
-            Host == "localhost" || (IPAddress.TryParse(Host, out IPAddress address) && IPAddress.IsLoopback(address));
+            Host == "localhost" || (IPAddress.TryParse(Host, out IPAddress? address) && IPAddress.IsLoopback(address));
 
         internal static Endpoint Parse(string address)
         {
@@ -318,7 +318,7 @@ namespace Ticketing
             if (!match.Success
                 || port < 1
                 || port > 65_535
-                || (isSix && !(IPAddress.TryParse(host, out IPAddress six) && six.AddressFamily == AddressFamily.InterNetworkV6)))
+                || (isSix && !(IPAddress.TryParse(host, out IPAddress? six) && six.AddressFamily == AddressFamily.InterNetworkV6)))
             {
                 throw new InvalidInputException(
                     $"address \"{Keys.Escaped(address)}\" is invalid; expected host or host:port, "
@@ -383,13 +383,7 @@ namespace Ticketing
                     $"fingerprint \"{Keys.Escaped(text)}\": it must be 64 hexadecimal digits, as printed by the server");
             }
 
-            var bytes = new byte[32];
-            for (int index = 0; index < bytes.Length; index++)
-            {
-                bytes[index] = byte.Parse(text.Substring(2 * index, 2), NumberStyles.HexNumber, CultureInfo.InvariantCulture);
-            }
-
-            return bytes;
+            return Convert.FromHexString(text);
         }
 
         private static byte[] CheckedToken(BrokerOptions options, Endpoint[] endpoints)

@@ -9,14 +9,9 @@ namespace Ticketing
     /// </summary>
     internal static class OwnThread
     {
-        internal static void Start(string name, Action work)
-        {
-            // The thread must not keep the AsyncLocal values of the caller that happens to start it.
-            using (ExecutionContext.IsFlowSuppressed() ? (AsyncFlowControl?)null : ExecutionContext.SuppressFlow())
-            {
-                new Thread(() => work()) { Name = "Ticketing " + name, IsBackground = true }.Start();
-            }
-        }
+        /// <summary>Starts a thread that doesn't keep the <c>AsyncLocal</c> values of the caller that happens to start it.</summary>
+        internal static void Start(string name, Action work) =>
+            new Thread(() => work()) { Name = "Ticketing " + name, IsBackground = true }.UnsafeStart();
 
         internal static Task Run(string name, Action work) => Run(name, () =>
         {

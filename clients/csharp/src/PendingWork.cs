@@ -9,8 +9,7 @@ namespace Ticketing
     /// </summary>
     internal sealed class PendingWork
     {
-        private readonly TaskCompletionSource<bool> settled =
-            new TaskCompletionSource<bool>(TaskCreationOptions.RunContinuationsAsynchronously);
+        private readonly TaskCompletionSource settled = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
         /// <summary>
         /// The number of operations in progress, plus 1 while the broker is open. Once it is 0, no more work can begin.
@@ -44,7 +43,7 @@ namespace Ticketing
         {
             if (Interlocked.Decrement(ref count) == 0)
             {
-                settled.SetResult(true);
+                settled.SetResult();
             }
         }
     }

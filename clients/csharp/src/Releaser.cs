@@ -84,7 +84,7 @@ namespace Ticketing
 
             try
             {
-                using (abandoned.Register(awaited => ((Release)awaited).ExpireSoon(), release))
+                using (abandoned.Register(awaited => ((Release)awaited!).ExpireSoon(), release))
                 {
                     await release.Repeat();
                 }

@@ -39,7 +39,7 @@ namespace Ticketing
         private volatile bool refused;
         private volatile bool closed;
         private volatile Connection lastFailed;
-        private volatile TaskCompletionSource<bool> change = NewChange();
+        private volatile TaskCompletionSource change = NewChange();
 
         internal Router(Settings settings, Events? events)
         {
@@ -342,9 +342,8 @@ namespace Ticketing
             connections.Where(other => other != connection).Select(other => other.Session).OfType<Session>().ToList();
 
         /// <summary>Wakes the tasks that are waiting in <see cref="UntilUsable"/>.</summary>
-        private void Signal() => Interlocked.Exchange(ref change, NewChange()).TrySetResult(true);
+        private void Signal() => Interlocked.Exchange(ref change, NewChange()).TrySetResult();
 
-        private static TaskCompletionSource<bool> NewChange() =>
-            new TaskCompletionSource<bool>(TaskCreationOptions.RunContinuationsAsynchronously);
+        private static TaskCompletionSource NewChange() => new(TaskCreationOptions.RunContinuationsAsynchronously);
     }
 }

@@ -1,4 +1,4 @@
-using System.Runtime.InteropServices;
+using System;
 using System.Security.Cryptography.X509Certificates;
 using System.Threading;
 using System.Threading.Tasks;
@@ -17,7 +17,7 @@ namespace Ticketing
         /// <summary>Blocks until the cache is filled. Concurrent callers share one load. Throws if the token is cancelled.</summary>
         internal static void Load(CancellationToken early)
         {
-            if (!RuntimeInformation.IsOSPlatform(OSPlatform.Linux))
+            if (!OperatingSystem.IsLinux())
             {
                 return;
             }

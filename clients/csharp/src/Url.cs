@@ -92,14 +92,14 @@ namespace Ticketing
             Dictionary<string, string> parameters = Parameters(url.Groups["query"].Value);
             target.TokenFile = parameters.GetValueOrDefault("token_file");
             target.Ca = parameters.GetValueOrDefault("ca");
-            target.ServerName = parameters.TryGetValue("server_name", out string name) ? ServerName(Texts.Cleaned(name)) : null;
+            target.ServerName = parameters.TryGetValue("server_name", out string? name) ? ServerName(Texts.Cleaned(name)) : null;
             target.Tls = url.Groups["tls"].Length == 0 ? TlsMode.Off : target.Ca is null ? TlsMode.Verified : TlsMode.Ca;
 
             Require(
                 target.Tls != TlsMode.Off || (target.Ca ?? target.ServerName) is null,
                 "ca and server_name need TLS; start the URL with ticketings://, or remove them");
             Require(target.Token is null || target.TokenFile is null, "it contains both a token and token_file; remove one of them");
-            target.Fingerprint = parameters.TryGetValue("fingerprint", out string digits) ? Fingerprint(Texts.Cleaned(digits)) : null;
+            target.Fingerprint = parameters.TryGetValue("fingerprint", out string? digits) ? Fingerprint(Texts.Cleaned(digits)) : null;
             return target;
         }
 
@@ -119,7 +119,7 @@ namespace Ticketing
         private string Address(string address)
         {
             Match six = Regex.Match(address, @"\A\[([0-9a-fA-F:.]+)\](?::(.*))?\z");
-            if (IPAddress.TryParse(six.Groups[1].Value, out IPAddress ip) && ip.AddressFamily == AddressFamily.InterNetworkV6)
+            if (IPAddress.TryParse(six.Groups[1].Value, out IPAddress? ip) && ip.AddressFamily == AddressFamily.InterNetworkV6)
             {
                 return $"[{six.Groups[1].Value}]:{Port(six.Groups[2].Success ? six.Groups[2].Value : null)}";
             }

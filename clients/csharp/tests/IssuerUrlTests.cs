@@ -111,7 +111,7 @@ namespace Ticketing.Tests
 
             using X509Certificate2 signed = request.Create(issuer, now.AddDays(-1), now.AddDays(1), new byte[] { 1 });
             using X509Certificate2 withKey = signed.CopyWithPrivateKey(key);
-            return new X509Certificate2(withKey.Export(X509ContentType.Pfx));
+            return X509CertificateLoader.LoadPkcs12(withKey.Export(X509ContentType.Pfx), null);
         }
 
         private TlsOptions Trusting(string name)

@@ -147,7 +147,7 @@ namespace Ticketing.Tests
             using X509Certificate2 signed = request.Create(
                 ca, DateTimeOffset.UtcNow.AddHours(-1), DateTimeOffset.UtcNow.AddDays(1), new byte[] { 1, 2, 3 });
             using X509Certificate2 withKey = signed.CopyWithPrivateKey(key);
-            return new X509Certificate2(withKey.Export(X509ContentType.Pfx));
+            return X509CertificateLoader.LoadPkcs12(withKey.Export(X509ContentType.Pfx), null);
         }
 
         private void Write(string name, X509Certificate2 certificate)
@@ -163,7 +163,7 @@ namespace Ticketing.Tests
         {
             static string Input(string name) => Path.Combine(VectorTests.Folder(), "inputs", "certificates", name);
             using var withKey = X509Certificate2.CreateFromPemFile(Input(presented + ".pem"), Input("server.key"));
-            using var certificate = new X509Certificate2(withKey.Export(X509ContentType.Pfx));
+            using var certificate = X509CertificateLoader.LoadPkcs12(withKey.Export(X509ContentType.Pfx), null);
             return await Attempt(TlsOptions.CaFile(Input(trusted + ".pem")).WithServerName("locks.example"), certificate);
         }
 

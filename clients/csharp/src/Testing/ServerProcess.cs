@@ -48,7 +48,7 @@ namespace Ticketing.Testing
                     RedirectStandardError = true,
                     StandardOutputEncoding = Encoding.UTF8,
                     StandardErrorEncoding = Encoding.UTF8,
-                });
+                })!;
             }
             catch (Win32Exception cause)
             {
@@ -89,7 +89,7 @@ namespace Ticketing.Testing
             using (process)
             {
                 process.StandardInput.BaseStream.Close();
-                if (!RuntimeInformation.IsOSPlatform(OSPlatform.Windows) && !process.HasExited)
+                if (!OperatingSystem.IsWindows() && !process.HasExited)
                 {
                     _ = Signal(process.Id, SigTerm);
                 }
