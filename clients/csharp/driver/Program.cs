@@ -21,7 +21,7 @@ namespace Ticketing.Conformance
             ["ready"] = new[] { "broker", "timeout_ms", "explain" },
             ["acquire"] = new[] { "broker", "key", "wait_ms", "wait_max_ms", "lease", "budget_ms", "hold_max", "drop", "explain" },
             ["acquire-set"] = new[] { "broker", "keys", "wait_ms", "wait_max_ms", "lease", "budget_ms", "hold_max", "explain" },
-            ["block"] = new[] { "broker", "key", "wait_ms", "lease", "work_ms" },
+            ["block"] = new[] { "broker", "key", "wait_ms", "lease", "work_ms", "hold_max", "fail", "form" },
             ["cancel"] = new[] { "target" },
             ["release"] = new[] { "ticket" },
             ["lease-end"] = new[] { "ticket" },
@@ -87,6 +87,10 @@ namespace Ticketing.Conformance
             {
                 outcome = "error Cancelled" + Explanation(cancelled);
             }
+            catch (WorkFailed)
+            {
+                outcome = "failed";
+            }
             catch (BadCommand)
             {
                 outcome = "error BadCommand";
@@ -119,9 +123,7 @@ namespace Ticketing.Conformance
                 case "acquire-set":
                     return await Acquire(tag, options);
                 case "block":
-                    var times = new AcquireOptions(Milliseconds(options["wait_ms"]), Milliseconds(options["lease"]) * 1000);
-                    await Find(Brokers, options["broker"]).WithLockAsync(Key(options["key"]), times, _ => Task.Delay(Milliseconds(options["work_ms"])));
-                    return "ok";
+                    return await Block(options);
                 case "cancel":
                     Find(Cancels, options["target"]).Cancel();
                     return "ok";
@@ -153,9 +155,33 @@ namespace Ticketing.Conformance
             }
         }
 
-        private static async Task<string> Acquire(string tag, Dictionary<string, string> options)
+        private static async Task<string> Block(Dictionary<string, string> options)
         {
             Broker broker = Find(Brokers, options["broker"]);
+            async Task Work()
+            {
+                await Task.Delay(Milliseconds(options["work_ms"]));
+                if (options.GetValueOrDefault("fail") == "yes")
+                {
+                    throw new WorkFailed();
+                }
+            }
+
+            if (options.GetValueOrDefault("form") == "dispose")
+            {
+                await using Ticket ticket = await broker.AcquireAsync(Key(options["key"]), AcquireOptionsOf(options));
+                await Work();
+            }
+            else
+            {
+                await broker.WithLockAsync(Key(options["key"]), AcquireOptionsOf(options), _ => Work());
+            }
+
+            return "ok";
+        }
+
+        private static AcquireOptions AcquireOptionsOf(Dictionary<string, string> options)
+        {
             TimeSpan budget = options.TryGetValue("budget_ms", out string? ms) ? Milliseconds(ms) : TimeSpan.Zero;
             TimeSpan lease = TimeSpan.FromSeconds(long.Parse(options["lease"], CultureInfo.InvariantCulture));
             var times = new AcquireOptions(Milliseconds(options["wait_ms"]), lease, budget);
@@ -169,6 +195,13 @@ namespace Ticketing.Conformance
                 times = times.WithHoldMax(TimeSpan.FromSeconds(long.Parse(holdMax, CultureInfo.InvariantCulture)));
             }
 
+            return times;
+        }
+
+        private static async Task<string> Acquire(string tag, Dictionary<string, string> options)
+        {
+            Broker broker = Find(Brokers, options["broker"]);
+            AcquireOptions times = AcquireOptionsOf(options);
             if (options.TryGetValue("drop", out string? dropped))
             {
                 Find(Tickets, dropped).Abandon();
@@ -304,8 +337,8 @@ namespace Ticketing.Conformance
         private static T Find<T>(ConcurrentDictionary<string, T> map, string tag) =>
             map.TryGetValue(tag, out T? found) ? found : throw new BadCommand();
 
-        private sealed class BadCommand : Exception
-        {
-        }
+        private sealed class BadCommand : Exception;
+
+        private sealed class WorkFailed : Exception;
     }
 }

@@ -131,8 +131,8 @@ namespace Ticketing
         /// Waiters are served in order of arrival, and acquires started by one thread arrive in order. The lock is not reentrant.
         /// </summary>
         /// <remarks>
-        /// Disposing the ticket with <c>await using</c> releases the lock, but never throws <see cref="LeaseEndedException"/>.
-        /// To notice a lost lock, use <see cref="WithLockAsync"/>, or check <see cref="Ticket.LeaseEnd"/> before each step.
+        /// Disposing the ticket with <c>await using</c> releases the lock, but only warns on standard error if the lock was lost.
+        /// To act on a lost lock, use <see cref="WithLockAsync"/>, or check <see cref="Ticket.LeaseEnd"/> before each step.
         /// Check before the first step too, because the lease is running while your code waits for a thread.
         /// <code>
         /// var times = new AcquireOptions(wait: TimeSpan.FromSeconds(5), lease: TimeSpan.FromSeconds(30));
@@ -179,8 +179,8 @@ namespace Ticketing
         /// </summary>
         /// <remarks>
         /// The work isn't interrupted when the lease ends, so pass <see cref="Ticket.LeaseEnd"/> to the calls that need the lock.
-        /// A failed release throws nothing. If the work throws, you get its exception, which may be a retryable error from a second
-        /// lock. So only retry this call if the work never began.
+        /// A failed release throws nothing. If the work throws, you get its exception, and a lost lock is only reported on standard
+        /// error. That exception may be a retryable error from a second lock, so only retry this call if the work never began.
         /// <code>
         /// var times = new AcquireOptions(wait: TimeSpan.FromSeconds(5), lease: TimeSpan.FromSeconds(30));
         /// await broker.WithLockAsync("order-1234", times, async ticket =>

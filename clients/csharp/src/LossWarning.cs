@@ -3,7 +3,7 @@ using System.Threading.Tasks;
 
 namespace Ticketing
 {
-    /// <summary>Warns that a disposed ticket's lock was lost. Throwing instead could replace an exception that is in flight.</summary>
+    /// <summary>Warns that a lock was lost under a block, where throwing could replace the block's own exception.</summary>
     internal static class LossWarning
     {
         /// <summary>
@@ -11,17 +11,15 @@ namespace Ticketing
         /// the block could lose the warning. The task ends after <see cref="Limits.WarningWriteMax"/> at the latest, because
         /// standard error may be a full pipe.
         /// </summary>
-        internal static async Task Write(byte[][] keys, ulong token)
+        internal static async Task Write(LeaseEndedException loss)
         {
-            string line = $"Ticketing: warning: the lock on {Keys.Quoted(keys)} (fencing token {token}) was no longer held "
-                + "when it was released; another client may have acquired it while the work was running";
             try
             {
                 var overdue = new TaskCompletionSource();
                 using var alarm = new Alarm(() => overdue.SetResult());
                 alarm.Set(Limits.WarningWriteMax);
 
-                Task written = OwnThread.Run("warn", () => Console.Error.WriteLine(line));
+                Task written = OwnThread.Run("warn", () => Console.Error.WriteLine("Ticketing: warning: " + loss.Message));
                 Releaser.IgnoreFailure(written);
                 await Task.WhenAny(written, overdue.Task);
             }

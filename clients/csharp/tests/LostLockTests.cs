@@ -8,7 +8,7 @@ using Ticketing.DistributedLock;
 
 namespace Ticketing.Tests
 {
-    /// <summary>Blocks whose release is answered with NotHeld. These tests replace standard error, so they run alone.</summary>
+    /// <summary>Blocks whose lock was lost. These tests replace standard error, so they run alone.</summary>
     [TestFixture]
     public sealed class LostLockTests : BrokerFixture
     {
@@ -17,16 +17,6 @@ namespace Ticketing.Tests
             + "the key; an operator freed it or the server lost it in a restart, so check the server's log";
 
         private static readonly AcquireOptions Short = new AcquireOptions(TimeSpan.FromSeconds(5), TimeSpan.FromSeconds(2));
-
-        [Test]
-        public async Task AwaitUsingWarnsAboutEachLostLock()
-        {
-            string[] warnings = await Warnings("N", broker => Task.WhenAll(EmptyBlock(broker), EmptyBlock(broker)));
-
-            static string Expected(int token) => $"Ticketing: warning: the lock on \"{Key}\\u0009\" (fencing token {token}) was no longer held "
-                + "when it was released; another client may have acquired it while the work was running";
-            Assert.That(warnings, Is.EquivalentTo(new[] { Expected(1), Expected(2) }));
-        }
 
         [TestCase("N", 1)]
         [TestCase("EN", 1)]
@@ -59,23 +49,25 @@ namespace Ticketing.Tests
             Assert.That(warnings, Is.Empty);
         }
 
-        [Test]
-        public async Task TheExceptionOfTheWorkWinsWithoutAWarning()
+        [TestCase("R")]
+        [TestCase("")]
+        public async Task DisposingWarnsOnceOfAnOverrunEvenIfTheReleaseSucceedsOrFails(string answers)
         {
-            static Task Call(Broker broker) => broker.WithLockAsync(Key, Times, _ => throw new LockTimeoutException());
-            Assert.That(await Warnings("N", broker => Fails(ErrorCode.Timeout, () => Call(broker))), Is.Empty);
-        }
-
-        [Test]
-        public async Task AwaitUsingIsSilentAfterItsLeaseHasExpired()
-        {
-            string[] warnings = await Warnings("N", async broker =>
+            string[] warnings = await Warnings(answers, async broker =>
             {
-                await using Ticket ticket = await broker.AcquireAsync(Key, Short);
-                await Outlast(ticket);
+                await using Ticket ticket = await broker.AcquireAsync(Key + "\t", Short);
+                await ScriptedServer.Until(() => ticket.Remaining == TimeSpan.Zero, "the end of the lease");
+                if (answers.Length == 0)
+                {
+                    await broker.CloseAsync();
+                }
+
+                await ticket.DisposeAsync();
             });
 
-            Assert.That(warnings, Is.Empty);
+            string expected = $"Ticketing: warning: the lock on \"{Key}\\u0009\" (fencing token 1) ended before the work did, "
+                + "so another client may have held the key; ask for a longer lease";
+            Assert.That(warnings, Is.EqualTo(new[] { expected }));
         }
 
         [Test]
@@ -118,8 +110,6 @@ namespace Ticketing.Tests
         {
             await using Ticket ticket = await broker.AcquireAsync(Key + "\t", Times);
         }
-
-        private static Task Outlast(Ticket ticket) => ScriptedServer.Until(() => ticket.Remaining == TimeSpan.Zero, "the end of the lease");
 
         /// <summary>
         /// Returns the warnings that a program causes. <paramref name="answers"/> has the server's answers to the releases, of which

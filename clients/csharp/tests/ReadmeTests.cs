@@ -65,17 +65,6 @@ namespace Ticketing.Tests
         }
 
         [Test]
-        public async Task TheLoopReportsWorkThatOutlastsItsLease()
-        {
-            string program = Example("Retry.cs", "Console.WriteLine(\"charged\"); await Task.Delay(ticket.Remaining + TimeSpan.FromSeconds(0.1));")
-                .Replace("lease: TimeSpan.FromSeconds(30)", "lease: TimeSpan.FromSeconds(5)");
-
-            string output = await Run(program + Caller, Serve(ScriptedServer.GrantAll()));
-
-            Assert.That(output, Is.EqualTo("charged\nfailed: cancelled\n"));
-        }
-
-        [Test]
         public async Task TheProviderReportsALockThatEndsDuringTheLastStep()
         {
             // After a pause, a step can finish normally although its token is about to be cancelled.
