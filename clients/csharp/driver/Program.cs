@@ -17,7 +17,7 @@ namespace Ticketing.Conformance
     {
         private static readonly Dictionary<string, string[]> Known = new Dictionary<string, string[]>
         {
-            ["open"] = new[] { "addrs", "mode", "fingerprint", "token", "tls", "server_name", "name", "pending", "events", "explain" },
+            ["open"] = new[] { "url", "addrs", "mode", "fingerprint", "token", "tls", "server_name", "name", "pending", "events", "explain" },
             ["ready"] = new[] { "broker", "timeout_ms", "explain" },
             ["acquire"] = new[] { "broker", "key", "wait_ms", "wait_max_ms", "lease", "budget_ms", "hold_max", "drop", "explain" },
             ["acquire-set"] = new[] { "broker", "keys", "wait_ms", "wait_max_ms", "lease", "budget_ms", "hold_max", "explain" },
@@ -107,6 +107,9 @@ namespace Ticketing.Conformance
         {
             switch (verb)
             {
+                case "open" when options.TryGetValue("url", out string? url):
+                    Brokers[tag] = Broker.FromUrl(url);
+                    return "ok";
                 case "open":
                     BrokerOptions settings = BrokerOptionsOf(options);
                     if (options.TryGetValue("events", out string? events) && events == "yes")

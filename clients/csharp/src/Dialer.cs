@@ -257,11 +257,12 @@ namespace Ticketing
                 throw new EndOfStreamException("handshake: the server closed the connection; check that both sides use TLS or neither");
             }
 
-            byte[] proof = Handshake.Prove(hello, settings.Identity, settings.Token);
+            byte[] token = settings.Token;
+            byte[] proof = Handshake.Prove(hello, settings.Identity, token);
             checkSlot(Handshake.Slot(hello));
             stream.Write(proof);
 
-            Handshake.CheckVerdict(ReadVerdict(stream));
+            Handshake.CheckVerdict(ReadVerdict(stream), token);
             return new Link(socket, stream, Handshake.Nonce(hello), Handshake.Slot(hello));
         }
 

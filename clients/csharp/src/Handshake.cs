@@ -7,12 +7,9 @@ using System.Text;
 namespace Ticketing
 {
     /// <summary>The server refused the token.</summary>
-    internal sealed class ProofRefused : IOException
+    internal sealed class ProofRefused(byte[] token) : IOException("the server refused the token")
     {
-        internal ProofRefused()
-            : base("the server refused the token")
-        {
-        }
+        internal byte[] Token => token;
     }
 
     /// <summary>The identity that the server at an address must have.</summary>
@@ -93,12 +90,12 @@ namespace Ticketing
             return HMACSHA256.HashData(token, message);
         }
 
-        /// <summary>Throws unless the server has accepted the proof.</summary>
-        internal static void CheckVerdict(byte verdict)
+        /// <summary>Throws unless the server has accepted the proof of this token.</summary>
+        internal static void CheckVerdict(byte verdict, byte[] token)
         {
             if (verdict == 0)
             {
-                throw new ProofRefused();
+                throw new ProofRefused(token);
             }
 
             if (verdict != 1)

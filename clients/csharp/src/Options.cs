@@ -81,6 +81,9 @@ namespace Ticketing
         /// <summary>The settings that were read from a URL or the environment, if any.</summary>
         internal Target? Origin { get; private set; }
 
+        /// <summary>The absolute path of the file from which <see cref="Completed"/> read the token, unless that was a pipe.</summary>
+        internal string? TokenFile { get; private set; }
+
         /// <summary>Whether <see cref="Completed"/> chose the default address, because nothing specified any.</summary>
         internal bool HasDefaultAddress { get; private set; }
 
@@ -90,7 +93,8 @@ namespace Ticketing
         /// </summary>
         /// <remarks>
         /// This method doesn't change the properties of these options. You can set properties to add settings, but not to
-        /// contradict the URL. Files named in the URL are read when the broker is created.
+        /// contradict the URL. Files named in the URL are read when the broker is created. If a server refuses the token,
+        /// the broker reads the token file again, unless it is a pipe.
         /// </remarks>
         /// <param name="url">
         /// The URL. It replaces the settings from any earlier call of this method or <see cref="WithEnvironment"/>.
@@ -152,7 +156,7 @@ namespace Ticketing
             completed.Addresses = target.AddressesOrDefault;
             completed.HasDefaultAddress = target.Addresses is null;
             completed.Fingerprint = target.Fingerprint;
-            completed.Token = target.TokenFile is null ? target.Token : Tokens.Read(target.TokenFile);
+            (completed.Token, completed.TokenFile) = target.TokenFile is null ? (target.Token, null) : Tokens.Read(target.TokenFile);
             completed.Tls = TlsOptions.Of(target, Tls);
             return completed;
         }
@@ -332,6 +336,9 @@ namespace Ticketing
     /// <summary>A broker's options after parsing and validation.</summary>
     internal sealed class Settings
     {
+        private readonly string? tokenFile;
+        private volatile byte[] token;
+
         internal Settings(BrokerOptions options)
         {
             Endpoints = options.Addresses.Select(Endpoint.Parse).ToArray();
@@ -347,7 +354,8 @@ namespace Ticketing
             Identity = fingerprint is null ? Identity.Single() : Identity.Member(count, fingerprint);
             HasDefaultAddress = options.HasDefaultAddress;
             WallClock = options.WallClock;
-            Token = CheckedToken(options, Endpoints);
+            token = CheckedToken(options, Endpoints);
+            tokenFile = options.TokenFile;
 
             PendingCountMax = options.PendingCountMax >= 1 && options.PendingCountMax <= Limits.PendingCountMax
                 ? options.PendingCountMax
@@ -366,7 +374,8 @@ namespace Ticketing
 
         internal WallClock WallClock { get; }
 
-        internal byte[] Token { get; }
+        /// <summary>The token for new connections.</summary>
+        internal byte[] Token => token;
 
         internal TlsOptions? Tls { get; }
 
@@ -374,6 +383,21 @@ namespace Ticketing
 
         /// <summary>The client name to send to servers, or <c>null</c> to send none.</summary>
         internal string? ClientName { get; }
+
+        /// <summary>
+        /// Reads the token file again, if there is one, and returns whether new connections have another token than the refused
+        /// one. Call this on a connection's own thread, because reading may block.
+        /// </summary>
+        internal bool ReplaceToken(byte[] refused)
+        {
+            // A slow read of the old token must not undo another connection's read of the new one.
+            if (tokenFile != null && Tokens.ReadAgain(tokenFile) is { } read && !read.SequenceEqual(refused))
+            {
+                token = read;
+            }
+
+            return !token.SequenceEqual(refused);
+        }
 
         private static byte[] ParseFingerprint(string text)
         {

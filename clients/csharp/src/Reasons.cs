@@ -16,6 +16,8 @@ namespace Ticketing
         internal const string NobodyAtDefault =
             "nothing is listening on this address, which is the default because no URL was given; set TICKETING_URL to your server's URL";
 
+        internal const string NewToken = "the server refused the token; trying the new one from its file";
+
         /// <summary>Explains a refused handshake. The server doesn't say whether the token or the fingerprint was wrong.</summary>
         internal static string Refusal(Settings settings)
         {

@@ -72,8 +72,8 @@ namespace Ticketing
         /// <summary>Whether the router has been closed, and so will not reconnect.</summary>
         internal bool IsClosed => closed;
 
-        /// <summary>Whether the server refused the client token in the most recent handshake that got a result.</summary>
-        internal bool Refused => refused;
+        /// <summary>Whether the most recent handshake that got a result was refused, and there is no other token to try.</summary>
+        internal bool Refused { get => refused; set => refused = value; }
 
         internal UnauthorizedException Unauthorized() => new UnauthorizedException(settings);
 
@@ -162,13 +162,8 @@ namespace Ticketing
         }
 
         /// <summary>Called after a session and its requests have ended, or an attempt to connect has failed.</summary>
-        internal void Disconnected(Connection connection, string reason, bool isRefusal)
+        internal void Disconnected(Connection connection, string reason)
         {
-            if (isRefusal)
-            {
-                refused = true;
-            }
-
             lastFailed = connection;
             Change(() =>
             {

@@ -5,6 +5,7 @@ using System.Linq;
 using System.Text;
 using System.Text.Json;
 using System.Text.RegularExpressions;
+using System.Threading.Tasks;
 using NUnit.Framework;
 
 namespace Ticketing.Tests
@@ -160,6 +161,35 @@ namespace Ticketing.Tests
             }
 
             Refuses(() => Read(), "TICKETING_TOKEN_FILE");
+        }
+
+        [Test]
+        [NonParallelizable]
+        public async Task ARelativeTokenFileIsReadAgainAfterTheDirectoryHasChanged()
+        {
+            using ScriptedServer server = new ScriptedServer(ScriptedServer.GrantAll()) { Token = Token + "-new" }.Start();
+            string path = Path.GetTempFileName();
+            string original = Environment.CurrentDirectory;
+            try
+            {
+                File.WriteAllText(path, Token);
+                Environment.CurrentDirectory = Path.GetTempPath();
+                await using Broker broker = Broker.Connect(new BrokerOptions().WithEnvironment(name => name switch
+                {
+                    "TICKETING_ADDRESSES" => server.Address,
+                    "TICKETING_TOKEN_FILE" => Path.GetFileName(path),
+                    _ => null,
+                }));
+                Environment.CurrentDirectory = AppContext.BaseDirectory;
+
+                File.WriteAllText(path, server.Token);
+                await broker.ReadyAsync(TimeSpan.FromSeconds(10));
+            }
+            finally
+            {
+                Environment.CurrentDirectory = original;
+                File.Delete(path);
+            }
         }
 
         [Test]

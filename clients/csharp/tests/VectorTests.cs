@@ -47,7 +47,7 @@ namespace Ticketing.Tests
                 case "proof":
                     return isOk && CheckProof(vector);
                 case "result":
-                    Assert.That(() => Handshake.CheckVerdict(Bytes(vector, "hex")[0]), Throws.InstanceOf<IOException>());
+                    Assert.That(() => Handshake.CheckVerdict(Bytes(vector, "hex")[0], token: []), Throws.InstanceOf<IOException>());
                     return true;
                 default:
                     throw new InvalidDataException("unknown direction");
