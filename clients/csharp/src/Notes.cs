@@ -9,8 +9,6 @@ namespace Ticketing
     /// </summary>
     internal sealed class Notes
     {
-        private const long TicksPerMicrosecond = TimeSpan.TicksPerMillisecond / 1000;
-
         private long lastFirst;
 
         /// <summary>
@@ -22,7 +20,7 @@ namespace Ticketing
             for (;;)
             {
                 long last = Volatile.Read(ref lastFirst);
-                long first = Math.Max(last + 1, now.Ticks / TicksPerMicrosecond);
+                long first = Math.Max(last + 1, now.Ticks / TimeSpan.TicksPerMicrosecond);
                 if (Interlocked.CompareExchange(ref lastFirst, first, last) == last)
                 {
                     return first;
@@ -48,7 +46,7 @@ namespace Ticketing
             internal override bool IsNote => true;
 
             internal override int Frame(Span<byte> room, TimeSpan now) =>
-                Protocol.Note(room, Id, first, Math.Max(now.Ticks / TicksPerMicrosecond, Volatile.Read(ref notes.lastFirst)));
+                Protocol.Note(room, Id, first, Math.Max(now.Ticks / TimeSpan.TicksPerMicrosecond, Volatile.Read(ref notes.lastFirst)));
 
             protected override void Ended(End end, Reply reply)
             {

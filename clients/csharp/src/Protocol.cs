@@ -159,11 +159,7 @@ namespace Ticketing
         /// Returns the special key that turns a release into a withdrawal. It contains the nonce of the session that sent the
         /// acquire. The release must carry the acquire's request id as its token.
         /// </summary>
-        internal static byte[][] WithdrawalKeys(byte[] nonce)
-        {
-            string digits = BitConverter.ToString(nonce).Replace("-", "").ToLowerInvariant();
-            return new[] { Encoding.ASCII.GetBytes("\0" + digits) };
-        }
+        internal static byte[][] WithdrawalKeys(byte[] nonce) => [Encoding.ASCII.GetBytes("\0" + Convert.ToHexStringLower(nonce))];
 
         /// <summary>
         /// Returns the special key set that turns a release into a lease renewal: a space, and the lock's first key.

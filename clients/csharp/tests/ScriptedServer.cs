@@ -311,12 +311,7 @@ namespace Ticketing.Tests
         private static async Task<byte[]> Read(Stream stream, int size)
         {
             var bytes = new byte[size];
-            for (int filled = 0; filled < size;)
-            {
-                int count = await stream.ReadAsync(bytes, filled, size - filled);
-                filled += count > 0 ? count : throw new EndOfStreamException();
-            }
-
+            await stream.ReadExactlyAsync(bytes);
             return bytes;
         }
     }
