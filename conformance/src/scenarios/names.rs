@@ -29,8 +29,8 @@ pub(super) fn scenarios() -> Vec<Scenario> {
         }),
         Scenario::new(group, "first-name-server-is-down", second_server),
         Scenario::new(group, "lookup-delays-nothing", |context| context.alone(endless_lookup)),
-        // Node.js, and Ruby before 3.3, can neither end a lookup nor exit during one.
-        Scenario::new(group, "exit-during-a-lookup", exit).except(&["javascript", "ruby"]),
+        // Node.js can neither end a lookup nor exit during one.
+        Scenario::new(group, "exit-during-a-lookup", exit).except(&["javascript"]),
     ]
     .map(Scenario::isolated)
     .into()
