@@ -32,7 +32,7 @@ public interface LockBroker extends AutoCloseable {
      * }</pre>
      *
      * <p>Your work isn't interrupted when the lease ends, so check {@link LockTicket#remaining()} before each step. If
-     * the block outlasts the lease, closing the ticket throws {@link TicketingException.LeaseEnded}.
+     * the block outlasts the lease or loses its lock, closing the ticket throws {@link TicketingException.LeaseEnded}.
      *
      * @param key 1 to 128 bytes of UTF-8 without space, LF and CR
      * @param options how long to wait for the lock, and how long its lease lasts

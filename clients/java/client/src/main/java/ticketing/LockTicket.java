@@ -72,6 +72,16 @@ public interface LockTicket extends AutoCloseable {
         return CompletableFuture.supplyAsync(this::release, Runnable::run);
     }
 
+    /**
+     * Whether the lock is known to have ended before its release, so that another client may have held it during your
+     * work. The default implementation only checks whether the lease ended before any release began.
+     *
+     * @return true if the lock was lost. {@link Ticket#isLost()} also takes the answer to the release into account
+     */
+    default boolean isLost() {
+        return remaining().isZero() && !leaseEnd().isCancelled();
+    }
+
     /** Releases the lock without reporting the outcome. */
     default void abandon() {
         releaseAsync();
@@ -87,20 +97,20 @@ public interface LockTicket extends AutoCloseable {
      * }
      * }</pre>
      *
-     * @throws TicketingException.LeaseEnded if the lease ended before any release began, so another client may have
-     *     held the lock during your work
+     * @throws TicketingException.LeaseEnded if the lock {@linkplain #isLost() was lost}, so another client may have
+     *     held it during your work
      */
     @Override
     default void close() {
-        boolean late = remaining().isZero() && !leaseEnd().isCancelled();
+        boolean wasLost = isLost();
 
         try {
-            release();
+            wasLost |= release() == ReleaseOutcome.NOT_HELD && isLost();
         } catch (TicketingException unconfirmed) {
             // The lock ends with its lease.
         }
 
-        if (late) {
+        if (wasLost) {
             throw new TicketingException.LeaseEnded();
         }
     }

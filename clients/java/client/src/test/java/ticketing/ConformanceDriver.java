@@ -27,9 +27,8 @@ import java.util.stream.Collectors;
 /** The conformance driver, which calls the public API. The contract is conformance/DRIVER.md. */
 public final class ConformanceDriver {
     private static final Map<String, Set<String>> KNOWN = Map.ofEntries(
-            Map.entry(
-                    "open",
-                    Set.of("addrs", "mode", "fingerprint", "token", "tls", "server_name", "name", "pending", "events")),
+            Map.entry("open", Set.of(
+                    "url", "addrs", "mode", "fingerprint", "token", "tls", "server_name", "name", "pending", "events")),
             Map.entry("ready", Set.of("broker", "timeout_ms")),
             Map.entry(
                     "acquire",
@@ -37,7 +36,7 @@ public final class ConformanceDriver {
             Map.entry(
                     "acquire-set",
                     Set.of("broker", "keys", "wait_ms", "wait_max_ms", "lease", "budget_ms", "hold_max")),
-            Map.entry("block", Set.of("broker", "key", "wait_ms", "lease", "work_ms")),
+            Map.entry("block", Set.of("broker", "key", "wait_ms", "lease", "work_ms", "hold_max", "fail")),
             Map.entry("cancel", Set.of("target")),
             Map.entry("release", Set.of("ticket")),
             Map.entry("lease-end", Set.of("ticket")),
@@ -152,7 +151,8 @@ public final class ConformanceDriver {
     }
 
     private String open(String tag, Map<String, String> options) {
-        BrokerOptions settings = brokerOptions(options);
+        BrokerOptions settings =
+                options.containsKey("url") ? BrokerOptions.fromUrl(options.get("url")) : brokerOptions(options);
         if (options.containsKey("events")) {
             EventCounter counter = new EventCounter();
             events.put(tag, counter);
@@ -162,26 +162,26 @@ public final class ConformanceDriver {
         return "ok";
     }
 
-    private static AcquireOptions times(Map<String, String> options) {
-        return AcquireOptions.of(
-                Duration.ofMillis(Long.parseLong(options.get("wait_ms"))),
-                Duration.ofSeconds(Long.parseLong(options.get("lease"))));
-    }
-
     private String block(Map<String, String> options) {
-        Ticket ticket = broker(options).acquire(key(options.get("key")), times(options));
-        try (ticket) {
+        try (Ticket _ = broker(options).acquire(key(options.get("key")), times(options))) {
             Thread.sleep(Long.parseLong(options.get("work_ms")));
+            if (options.containsKey("fail")) {
+                throw new IOException("the work has failed");
+            }
+            return "ok";
+        } catch (IOException own) {
+            return Arrays.stream(own.getSuppressed()).anyMatch(TicketingException.LeaseEnded.class::isInstance)
+                    ? "failed attached"
+                    : "failed";
         } catch (InterruptedException interrupted) {
             throw new IllegalStateException(interrupted);
         }
-
-        // Closing only warns of the loss for which Kotlin's withLock throws.
-        return ticket.isLost() ? "error LeaseEnded" : "ok";
     }
 
-    private void acquire(String verb, String tag, Map<String, String> options) {
-        AcquireOptions times = times(options);
+    private static AcquireOptions times(Map<String, String> options) {
+        AcquireOptions times = AcquireOptions.of(
+                Duration.ofMillis(Long.parseLong(options.get("wait_ms"))),
+                Duration.ofSeconds(Long.parseLong(options.get("lease"))));
         if (options.containsKey("wait_max_ms")) {
             times = times.withWaitMax(Duration.ofMillis(Long.parseLong(options.get("wait_max_ms"))));
         }
@@ -191,6 +191,11 @@ public final class ConformanceDriver {
         if (options.containsKey("hold_max")) {
             times = times.withHoldMax(Duration.ofSeconds(Long.parseLong(options.get("hold_max"))));
         }
+        return times;
+    }
+
+    private void acquire(String verb, String tag, Map<String, String> options) {
+        AcquireOptions times = times(options);
         if (options.containsKey("drop")) {
             find(tickets, options.get("drop")).abandon();
         }

@@ -123,25 +123,13 @@ class LeaseTest {
     }
 
     @Test
-    void aBlockThatOutlivesTheLeaseFails() {
-        assertThrows(TicketingException.LeaseEnded.class, () -> {
-            try (Ticket ticket = broker.acquire("k", SECOND)) {
-                ticket.leaseEnd().join();
-            }
-        });
+    void aReleaseAfterTheLeaseDoesNotSaveTheBlock() {
         assertThrows(TicketingException.LeaseEnded.class, () -> {
             try (Ticket ticket = broker.acquire("k", SECOND)) {
                 ticket.leaseEnd().join();
                 ticket.release();
             }
         });
-        IllegalStateException failure = assertThrows(IllegalStateException.class, () -> {
-            try (Ticket ticket = broker.acquire("k", SECOND)) {
-                ticket.leaseEnd().join();
-                throw new IllegalStateException("the work failed");
-            }
-        });
-        assertEquals(1, failure.getSuppressed().length);
     }
 
     @Test

@@ -9,9 +9,6 @@ import java.util.logging.Logger;
 
 /** Collects the warnings about one key. It throws after each of them, which must not disturb the client. */
 final class WarningLog extends Handler implements AutoCloseable {
-    /** If a key contains this text, the handler fails as if one of its classes were missing. */
-    static final String UNLINKED = "-unlinked";
-
     final List<String> messages = new CopyOnWriteArrayList<>();
 
     private final Logger logger = Logger.getLogger("ticketing");
@@ -26,9 +23,6 @@ final class WarningLog extends Handler implements AutoCloseable {
     public void publish(LogRecord entry) {
         if (entry.getLevel() == Level.WARNING && entry.getMessage().contains(key)) {
             messages.add(entry.getMessage());
-            if (entry.getMessage().contains(UNLINKED)) {
-                throw new NoClassDefFoundError("a class of the log handler");
-            }
             throw new IllegalStateException("a faulty log handler");
         }
     }

@@ -24,6 +24,16 @@ class FakeTest {
     }
 
     @Test
+    fun `withLock reports the loss that a fake's release shows`() {
+        val ticket = object : LockTicket by FakeTicket(listOf("order"), 7) {
+            override fun release() = ReleaseOutcome.NOT_HELD
+
+            override fun isLost() = true
+        }
+        assertThrows<TicketingException.LeaseEnded> { runBlocking { ship { _, _ -> ticket } } }
+    }
+
+    @Test
     fun `withLock throws the error of a fake`() {
         assertThrows<TicketingException.Timeout> { runBlocking { ship { _, _ -> throw TicketingException.Timeout() } } }
     }

@@ -3,6 +3,7 @@ package ticketing
 import kotlinx.coroutines.awaitCancellation
 import kotlinx.coroutines.runBlocking
 import org.junit.jupiter.api.Assertions.assertEquals
+import org.junit.jupiter.api.Assertions.assertInstanceOf
 import org.junit.jupiter.api.Assertions.assertTrue
 import org.junit.jupiter.api.Test
 import org.junit.jupiter.api.Timeout
@@ -39,7 +40,8 @@ class LostLockTest {
         val failed = CompletableFuture.failedFuture<Int>(failure)
 
         val count = warningCount("N") { broker ->
-            assertThrows<ArithmeticException> { broker.withLock(key, times) { throw failure } }
+            val own = assertThrows<ArithmeticException> { broker.withLock(key, times) { throw failure } }
+            assertInstanceOf(LeaseEnded::class.java, own.suppressed.single())
             assertThrows<LeaseEnded> { broker.withLock<Any>(key, times) { failed } }
         }
         assertEquals(1, count)
@@ -63,8 +65,26 @@ class LostLockTest {
         val count = warningCount("N") { broker ->
             val error = assertThrows<LeaseEnded> { broker.withLock(key, short) { awaitCancellation() } }
             assertEquals("the lease of 3 s", error.message?.substringBefore(" ended before the work did"))
+            assertEquals(0, error.suppressed.size)
         }
         assertEquals(0, count)
+    }
+
+    @Test
+    fun `the block's own exception carries an overrun, but nothing if the lock was kept`() {
+        val short = acquireOptions(wait = 5.seconds, lease = 3.seconds)
+        warningCount("R") { broker ->
+            val late = assertThrows<ArithmeticException> {
+                broker.withLock(key, short) {
+                    it.leaseEnd().join()
+                    throw ArithmeticException()
+                }
+            }
+            assertInstanceOf(LeaseEnded::class.java, late.suppressed.single())
+
+            val kept = assertThrows<ArithmeticException> { broker.withLock(key, times) { throw ArithmeticException() } }
+            assertEquals(0, kept.suppressed.size)
+        }
     }
 
     /** [answers] has the server's answers to the releases, of which the last one repeats. x closes the connection. */
