@@ -14,7 +14,7 @@ public final class BrokerOptions {
 
     private final List<Endpoint> endpoints;
     private final byte[] fingerprint;
-    private final byte[] token;
+    private final ClientToken token;
     private final TlsOptions tls;
     private final int pendingCountMax;
     private final Executor callbackExecutor;
@@ -25,7 +25,7 @@ public final class BrokerOptions {
             Target origin,
             List<Endpoint> endpoints,
             byte[] fingerprint,
-            byte[] token,
+            ClientToken token,
             TlsOptions tls,
             int pendingCountMax,
             Executor callbackExecutor,
@@ -80,8 +80,9 @@ public final class BrokerOptions {
 
     /**
      * Settings from a URL: {@code ticketing://[TOKEN@]HOST[:PORT][,...][?fingerprint=HEX&token_file=PATH]}. With {@code
-     * ticketings://}, connections use TLS, and it also takes {@code ca} and {@code server_name}. Files are read now.
-     * {@link #withToken} and {@link #withTls} may complete the URL, but not contradict it.
+     * ticketings://}, connections use TLS, and it also takes {@code ca} and {@code server_name}. Files are read now,
+     * and the token file is read again whenever a server refuses the token. {@link #withToken} and {@link #withTls} may
+     * complete the URL, but not contradict it.
      *
      * @param url the URL
      * @return the options
@@ -115,9 +116,9 @@ public final class BrokerOptions {
     }
 
     private static BrokerOptions of(Target origin, Map<String, String> variables) {
-        byte[] token = origin.tokenFile != null
-                ? Tokens.read(origin.tokenFile)
-                : origin.token != null ? Tokens.checked(origin.token) : new byte[0];
+        ClientToken token = origin.tokenFile != null
+                ? new ClientToken(origin.tokenFile)
+                : new ClientToken(origin.token != null ? Tokens.checked(origin.token) : new byte[0]);
         return new BrokerOptions(
                 origin,
                 origin.endpointsOrDefault(),
@@ -132,8 +133,9 @@ public final class BrokerOptions {
 
     private static BrokerOptions of(List<Endpoint> endpoints, byte[] fingerprint) {
         ClientName clientName = ClientName.ofVariables(System.getenv());
+        ClientToken none = new ClientToken(new byte[0]);
         return new BrokerOptions(
-                null, endpoints, fingerprint, new byte[0], null, Limits.PENDING_COUNT_DEFAULT, null, null, clientName);
+                null, endpoints, fingerprint, none, null, Limits.PENDING_COUNT_DEFAULT, null, null, clientName);
     }
 
     /**
@@ -155,7 +157,7 @@ public final class BrokerOptions {
      * @throws TicketingException.InvalidInput if the size is wrong
      */
     public BrokerOptions withToken(byte[] token) {
-        byte[] checked = Tokens.checked(Objects.requireNonNull(token, "token"));
+        ClientToken checked = new ClientToken(Tokens.checked(Objects.requireNonNull(token, "token")));
         Target given = new Target();
         given.token = token;
         agreeWithOrigin(given, "withToken");
@@ -250,7 +252,7 @@ public final class BrokerOptions {
     /** Checks options that depend on each other. */
     BrokerOptions checked() {
         clientName.checked();
-        if (token.length == 0) {
+        if (token().length == 0) {
             endpoints.stream().filter(endpoint -> !endpoint.isLoopback()).findFirst().ifPresent(remote -> {
                 // In a URL that lacks its host, the token stands in that place.
                 String address = origin == null ? "address " + remote.host() : "a remote host";
@@ -281,7 +283,12 @@ public final class BrokerOptions {
     }
 
     byte[] token() {
-        return token;
+        return token.bytes();
+    }
+
+    /** See {@link ClientToken#replace}. All brokers with these options share the new token. */
+    boolean replaceToken(byte[] refused) {
+        return token.replace(refused);
     }
 
     /** {@code null} without TLS. */

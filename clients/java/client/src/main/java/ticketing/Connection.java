@@ -18,7 +18,7 @@ final class Connection {
         /** An attempt to connect has failed, or the connection has ended. */
         void disconnected(Connection connection, String reason);
 
-        /** The server accepted or refused the token. */
+        /** The server accepted or refused the token. The refusal of a token that has been replaced doesn't count. */
         void verdict(boolean refusal);
 
         /** The server has answered {@code M}, {@code NoLeader} or {@code NotActive}. */
@@ -152,8 +152,12 @@ final class Connection {
         try {
             serve(new Link(dialer.dial(), endpoint, options));
         } catch (Handshake.ProofRefused refusal) {
-            listener.verdict(true);
-            failed(Reasons.refusal(options));
+            boolean hasNewToken = options.replaceToken(link.token());
+            if (hasNewToken) {
+                backOff.reset();
+            }
+            listener.verdict(!hasNewToken);
+            failed(hasNewToken ? Reasons.NEW_TOKEN : Reasons.refusal(options));
         } catch (IOException | RuntimeException | Error failure) {
             // The connection tries again after any failure.
             failed(closing ? "the broker is closed" : Reasons.of(failure, options));

@@ -10,6 +10,8 @@ final class Reasons {
             + "and any proxy or service mesh that waits for the client's first byte; "
             + "if this address is a proxy, the server behind it may be down";
 
+    static final String NEW_TOKEN = "the server refused the token; retrying with the new token from the token file";
+
     private Reasons() {}
 
     /** Explains a refused handshake. The server doesn't say whether the token or the fingerprint was wrong. */
