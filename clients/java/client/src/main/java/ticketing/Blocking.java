@@ -5,6 +5,9 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
 import java.util.concurrent.ConcurrentLinkedQueue;
 import java.util.concurrent.Executor;
+import java.util.concurrent.ForkJoinPool;
+import java.util.concurrent.ForkJoinWorkerThread;
+import java.util.concurrent.RejectedExecutionException;
 import java.util.concurrent.locks.LockSupport;
 import java.util.function.Supplier;
 
@@ -12,6 +15,48 @@ import java.util.function.Supplier;
 final class Blocking implements Executor {
     private final Thread caller = Thread.currentThread();
     private final Queue<Runnable> tasks = new ConcurrentLinkedQueue<>();
+
+    /** A wait with a time limit. It returns false if the time has run out. */
+    interface Wait {
+        boolean run() throws InterruptedException;
+    }
+
+    /**
+     * Runs a wait, and lets the caller's {@link ForkJoinPool} use a spare thread meanwhile, because the holder of the
+     * lock may be queued in that pool. In a broker's own pool, a spare thread would run callbacks out of order.
+     */
+    static boolean managed(Wait wait) throws InterruptedException {
+        if (!(Thread.currentThread() instanceof ForkJoinWorkerThread worker) || worker instanceof Callbacks.Worker) {
+            return wait.run();
+        }
+
+        var blocker = new ForkJoinPool.ManagedBlocker() {
+            boolean hasBegun;
+            boolean isInTime;
+
+            @Override
+            public boolean block() throws InterruptedException {
+                hasBegun = true;
+                isInTime = wait.run();
+                return true;
+            }
+
+            @Override
+            public boolean isReleasable() {
+                return hasBegun;
+            }
+        };
+        try {
+            ForkJoinPool.managedBlock(blocker);
+            return blocker.isInTime;
+        } catch (InterruptedException | RejectedExecutionException | OutOfMemoryError failure) {
+            if (blocker.hasBegun) {
+                throw failure;
+            }
+            // The pool is stopping, or it can't start another thread.
+            return wait.run();
+        }
+    }
 
     /**
      * Waits for a future that this executor completes. An interrupt cancels the future and throws Cancelled; the thread
@@ -57,8 +102,14 @@ final class Blocking implements Executor {
 
     /** Returns false if the bound has passed. */
     private boolean park(long bound) {
-        long left = bound - System.nanoTime();
-        LockSupport.parkNanos(this, left);
-        return left > 0;
+        try {
+            return managed(() -> {
+                long left = bound - System.nanoTime();
+                LockSupport.parkNanos(this, left);
+                return left > 0;
+            });
+        } catch (InterruptedException impossible) {
+            throw new IllegalStateException("parking leaves an interrupt pending", impossible);
+        }
     }
 }

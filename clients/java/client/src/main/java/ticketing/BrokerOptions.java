@@ -200,8 +200,8 @@ public final class BrokerOptions {
      * Sets the executor that completes the futures, and so runs their dependent actions.
      *
      * <p>By default, one thread of the broker runs them one after the other. While an action waits for a {@link
-     * java.util.concurrent.CompletableFuture}, another thread runs the next ones. An action that blocks in another way
-     * delays them.
+     * java.util.concurrent.CompletableFuture}, another thread runs the next ones. An action that blocks in another way,
+     * such as in {@link Broker#acquire} or {@link Ticket#close}, delays them.
      *
      * <p>The executor needs a free thread while an action waits for a future of the broker. With an executor that runs
      * tasks in the calling thread, the actions must not block at all.

@@ -11,6 +11,7 @@ import java.time.Duration;
 import java.util.Arrays;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.ForkJoinWorkerThread;
@@ -37,6 +38,26 @@ class CallbackTest {
             until(() -> server.requests.size() == calls.size(), "all requests");
             server.requests.forEach(friendly());
             assertEquals(1, calls.stream().map(CompletableFuture::join).distinct().count());
+        }
+    }
+
+    @Test
+    void actionsKeepTheirOrderThoughTheyMakeBlockingCalls() throws Exception {
+        try (ScriptedServer server = ScriptedServer.single(occupied());
+                Broker broker = Broker.connect(BrokerOptions.single(server.address()))) {
+            List<Long> steps = new CopyOnWriteArrayList<>();
+            List<CompletableFuture<Void>> calls = IntStream.range(0, 20)
+                    .mapToObj(i -> broker.acquireAsync("k" + i, TIMES).thenAccept(ticket -> {
+                        steps.add(2 * ticket.token());
+                        ticket.close();
+                        steps.add(2 * ticket.token() + 1);
+                    }))
+                    .toList();
+            until(() -> server.requests.size() == calls.size(), "all requests");
+            server.requests.forEach(friendly());
+
+            calls.forEach(CompletableFuture::join);
+            assertEquals(steps.stream().sorted().toList(), steps);
         }
     }
 
