@@ -75,14 +75,17 @@ class ForkJoinPoolTest {
             return ForkJoinPool.defaultForkJoinWorkerThreadFactory.newThread(owner);
         };
         int countMax = limit.equals("pool's limit") ? 1 : 2;
+        ForkJoinPool pool = new ForkJoinPool(1, threads, null, true, 1, countMax, 1, null, 1, TimeUnit.HOURS);
 
-        try (ForkJoinPool pool = new ForkJoinPool(1, threads, null, true, 1, countMax, 1, null, 1, TimeUnit.HOURS);
-                ScriptedServer server = ScriptedServer.single(occupied());
+        try (ScriptedServer server = ScriptedServer.single(occupied());
                 Broker broker = Broker.connect(BrokerOptions.single(server.address()))) {
             var call = CompletableFuture.supplyAsync(() -> broker.acquire("k", Crowd.TIMES), pool);
             until(() -> !server.requests.isEmpty(), "the request");
             server.requests.forEach(friendly());
             assertEquals(ReleaseOutcome.RELEASED, call.get().release());
+        } finally {
+            // Java's close() never returns for a pool whose spare thread has failed to start.
+            pool.shutdownNow();
         }
     }
 
