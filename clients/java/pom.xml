@@ -68,7 +68,7 @@
             </compilerArgs>
           </configuration>
         </plugin>
-        <plugin><artifactId>maven-surefire-plugin</artifactId><version>3.6.1</version></plugin>
+        <plugin><artifactId>maven-surefire-plugin</artifactId><version>3.7.0</version></plugin>
         <plugin><artifactId>maven-jar-plugin</artifactId><version>3.5.1</version></plugin>
         <plugin><artifactId>maven-install-plugin</artifactId><version>3.2.0</version></plugin>
         <plugin><artifactId>maven-deploy-plugin</artifactId><version>3.2.0</version></plugin>
@@ -77,7 +77,7 @@
     <plugins>
       <plugin>
         <artifactId>maven-enforcer-plugin</artifactId>
-        <version>3.7.0</version>
+        <version>3.8.0</version>
         <configuration><rules><requireMavenVersion><version>3.10</version></requireMavenVersion></rules></configuration>
         <executions><execution><goals><goal>enforce</goal></goals></execution></executions>
       </plugin>
@@ -99,7 +99,7 @@
         <plugins>
           <plugin>
             <artifactId>maven-source-plugin</artifactId>
-            <version>3.4.0</version>
+            <version>3.5.0</version>
             <executions>
               <execution><id>sources</id><goals><goal>jar-no-fork</goal></goals></execution>
             </executions>

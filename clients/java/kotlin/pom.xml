@@ -10,7 +10,7 @@
   <name>Ticketing client for Kotlin</name>
   <description>Coroutine extensions of the Ticketing client</description>
   <properties>
-    <kotlin.version>2.4.21</kotlin.version>
+    <kotlin.version>2.5.0</kotlin.version>
   </properties>
   <dependencies>
     <dependency>
@@ -50,13 +50,13 @@
     <dependency>
       <groupId>io.projectreactor</groupId>
       <artifactId>reactor-core</artifactId>
-      <version>3.9.0</version>
+      <version>3.9.1</version>
       <scope>test</scope>
     </dependency>
     <dependency>
       <groupId>io.smallrye.reactive</groupId>
       <artifactId>mutiny</artifactId>
-      <version>3.3.0</version>
+      <version>3.3.2</version>
       <scope>test</scope>
     </dependency>
     <dependency>

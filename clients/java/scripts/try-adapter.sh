@@ -26,7 +26,7 @@ spring-boot-3)
     System.out.println("fencing token " + Long.toUnsignedString(token));'
   ;;
 spring-boot-4)
-  management="$(boot 4.2.0)" work="System.out.println(Example.importOrders(broker));"
+  management="$(boot 4.2.1)" work="System.out.println(Example.importOrders(broker));"
   ;;
 *) echo "there is no trial \`$trial\`" >&2; exit 2 ;;
 esac

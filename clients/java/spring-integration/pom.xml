@@ -18,7 +18,7 @@
     <dependency>
       <groupId>org.springframework.integration</groupId>
       <artifactId>spring-integration-core</artifactId>
-      <version>7.2.0</version>
+      <version>7.2.1</version>
     </dependency>
     <dependency>
       <groupId>${project.groupId}</groupId>
@@ -58,7 +58,7 @@
                 <dependency>
                   <groupId>org.springframework.integration</groupId>
                   <artifactId>spring-integration-core</artifactId>
-                  <version>6.5.3</version>
+                  <version>6.5.10</version>
                 </dependency>
               </additionalClasspathDependencies>
             </configuration>
