@@ -6,14 +6,17 @@ client="$(cd "$(dirname "$0")/.." && pwd)"
 # This also downloads the Kotlin compiler into the local repository. IS_BUILT says that the caller has done so.
 [ -n "${IS_BUILT:-}" ] || mvn -q --batch-mode --no-transfer-progress -f "$client" -pl kotlin -am compile
 version() { sed -n "s|.*<$1.version>\(.*\)</$1.version>.*|\1|p" "$client/pom.xml" "$client/kotlin/pom.xml"; }
+repository="${MAVEN_REPOSITORY:-$HOME/.m2/repository}/org/jetbrains"
+# The compiler depends on an older kotlin-reflect than its own version.
+reflect="$(sed -n '/>kotlin-reflect</{n;s|.*<version>\(.*\)<.*|\1|p}' "$repository/kotlin/kotlin-compiler-embeddable/$(version kotlin)"/*.pom)"
 # Other builds may have left the compiler's plugin for scripts there, which needs more libraries.
-jars=$(find "${MAVEN_REPOSITORY:-$HOME/.m2/repository}/org/jetbrains" ! -name "kotlin-scripting-*" \
+jars=$(find "$repository" ! -name "kotlin-scripting-*" \
   -name "kotlin*-$(version kotlin).jar" -o -name "kotlinx-coroutines-core-jvm-$(version coroutines).jar" -o -name "annotations-*.jar" |
   tr '\n' ':')
 classes="$client/client/target/classes:$client/kotlin/target/classes"
 work="$(mktemp -d)"
 trap 'rm -rf "$work"' EXIT
-java -XX:TieredStopAtLevel=1 -XX:+UseSerialGC -cp "$jars" org.jetbrains.kotlin.cli.jvm.K2JVMCompiler -no-stdlib -no-reflect -jvm-target 25 \
-  -cp "$jars$classes" -d "$work" "$source_file"
+java -XX:TieredStopAtLevel=1 -XX:+UseSerialGC -cp "$jars$repository/kotlin/kotlin-reflect/$reflect/*" \
+  org.jetbrains.kotlin.cli.jvm.K2JVMCompiler -no-stdlib -no-reflect -jvm-target 25 -cp "$jars$classes" -d "$work" "$source_file"
 name="$(basename "$source_file" .kt)"
 java -cp "$work:$jars$classes" "${name}Kt"
