@@ -180,8 +180,10 @@ func (c *connection) handshake(conn net.Conn) (nonce wire.Nonce, err error) {
 	}
 
 	var slot uint8
+	router := c.broker.router
+	token := *router.token.Load()
 	c.awaitsFirstByte.Store(settings.tls == nil)
-	nonce, err = c.identity.Handshake(greeting{conn, &c.awaitsFirstByte}, settings.token, func(named uint8) error {
+	nonce, err = c.identity.Handshake(greeting{conn, &c.awaitsFirstByte}, token, func(named uint8) error {
 		slot = named
 		return c.claim(slot, false)
 	})
@@ -191,7 +193,7 @@ func (c *connection) handshake(conn net.Conn) (nonce wire.Nonce, err error) {
 	}
 
 	if err == nil || errors.Is(err, wire.ErrRefused) {
-		c.broker.router.refused.Store(err != nil)
+		router.refused.Store(err != nil && !router.replaceToken(token))
 	}
 	if errors.Is(err, wire.ErrRefused) {
 		return nonce, reword(err, settings.refusalReason())

@@ -3,6 +3,7 @@ package ticketing
 import (
 	"errors"
 	"io/fs"
+	"os"
 	"strings"
 	"testing"
 )
@@ -19,7 +20,7 @@ func TestErrorHidesASecretThatWasGivenAsAPath(t *testing.T) {
 			t.Errorf("CA file %q: %v", path, err)
 		}
 
-		_, err = readToken(path)
+		_, err = readToken(path, os.Open)
 		if !errors.Is(err, fs.ErrNotExist) || errors.As(err, &cause) || strings.Contains(err.Error(), secret) {
 			t.Errorf("token file %q: %v", path, err)
 		}

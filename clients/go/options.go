@@ -60,7 +60,8 @@ type Option func(*settings) error
 type settings struct {
 	addresses    []string
 	domain       Domain
-	token        []byte
+	token        []byte // The client token at the start. Connections use router.token.
+	tokenFile    string // The absolute path of the token file. Empty unless the token came from a regular file.
 	tls          *tls.Config
 	pendingLimit int
 	clientName   string    // The validated name, or clientNameOff.

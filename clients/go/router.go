@@ -26,12 +26,15 @@ type router struct {
 	namedLeader atomic.Int32 // The slot in the last Moved or Leader reply, even if that node has since disconnected.
 	refused     atomic.Bool  // Whether the latest handshake result from any server was a refusal of the client token.
 
+	token atomic.Pointer[[]byte] // The client token for new connections.
+
 	mu     sync.Mutex
 	usable chan struct{} // Closed and replaced when a connection becomes usable.
 }
 
 func newRouter(settings *settings) *router {
 	r := &router{settings: settings, usable: make(chan struct{})}
+	r.token.Store(&settings.token)
 	r.setLeader(wire.NoSlot)
 	return r
 }
@@ -135,7 +138,7 @@ func (r *router) usableSignal() <-chan struct{} {
 // unreachable returns the error of a call that found no usable connection.
 func (r *router) unreachable() error {
 	if r.refused.Load() {
-		return unauthorized(r.settings.token)
+		return unauthorized(*r.token.Load())
 	}
 	return fmt.Errorf("%w: %w", ErrNotConnected, troubles(r.connections))
 }
@@ -158,7 +161,7 @@ func (r *router) whyUnserved(leader uint8, refusal error) error {
 // checkToken returns ErrUnauthorized if no connection is usable and the token was refused.
 func (r *router) checkToken() error {
 	if r.refused.Load() && r.find(nil) == nil {
-		return unauthorized(r.settings.token)
+		return unauthorized(*r.token.Load())
 	}
 	return nil
 }

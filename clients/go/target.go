@@ -13,7 +13,8 @@ import (
 //	ticketing://[TOKEN@]HOST[:PORT][,…][?fingerprint=HEX&token_file=PATH]
 //
 // For TLS, use ticketings://, which also accepts ca=PATH and server_name=NAME. [WithToken] and [WithTLS] can
-// supply what the URL leaves out, but must not contradict it.
+// supply what the URL leaves out, but must not contradict it. If a server refuses the token from token_file, the
+// broker reads that file again, unless it is a pipe.
 //
 // The broker connects in the background, so FromURL fails only with [ErrInvalidInput]. To check the connection,
 // call [Broker.Ready]. Close the broker when you are done.
@@ -84,12 +85,13 @@ func (t target) options(options []Option) ([]Option, error) {
 	}
 
 	if t.tokenFile != "" {
-		if t.token, err = readToken(t.tokenFile); err != nil {
+		if t.token, err = readToken(t.tokenFile, os.Open); err != nil {
 			return nil, err
 		}
 	}
 	options = append(slices.Clone(options), func(s *settings) error {
 		s.isAddressDefault = t.isAddressDefault
+		s.tokenFile = pathToReread(t.tokenFile)
 		return nil
 	})
 	if t.token != "" {

@@ -32,7 +32,7 @@ typedef struct connection_listener {
     /* A hello has named the connection's slot. Returns a usable connection that has this slot, otherwise NULL. */
     const connection *(*claim)(void *context, connection *connection);
     /* The server accepted or refused the token. */
-    void (*verdict)(void *context, int is_refused);
+    void (*verdict)(void *context, const connection *connection, int is_refused);
     /* The connection became usable. */
     void (*up)(void *context, connection *connection);
     /* The connection has ended, or an attempt to connect has failed. */
@@ -60,6 +60,8 @@ struct connection {
     int is_looking_up;
     /* From the last hello of a cluster's node, otherwise NO_SLOT. */
     uint8_t slot;
+    /* The options' token_version when the last proof was made. */
+    unsigned token_version;
     int fd;
     int64_t backoff;
     int64_t usable_since;

@@ -23,6 +23,8 @@ struct ticketing_options {
     uint8_t fingerprint[FINGERPRINT_SIZE];
     uint8_t *token;
     size_t token_size;
+    /* How often the broker has replaced the token with a new one from its file. */
+    unsigned token_version;
     /* It is read when a broker is made. */
     char *token_file;
     tls_mode tls;

@@ -97,6 +97,44 @@ static void a_token_file_of_a_url_is_read_for_each_broker(void **state) {
     ticketing_test_server_stop(server);
 }
 
+static void a_polled_broker_rereads_a_relative_token_file_after_chdir(void **state) {
+    (void)state;
+    ticketing_test_server *server = ticketing_test_server_start(NULL, 1, TICKETING_TEST_TLS, NULL, 0);
+    assert_non_null(server);
+    const char *token = ticketing_test_server_url(server) + strlen("ticketings://");
+    const char *token_end = strchr(token, '@');
+    char path[] = "token-XXXXXX";
+    int fd = mkstemp(path);
+    dprintf(fd, TOKEN);
+
+    char url[1024];
+    snprintf(url, sizeof url, "ticketings://%s&token_file=%s", token_end + 1, path);
+    ticketing_options *options = ticketing_options_new();
+    ticketing_broker *broker = NULL;
+    assert_int_equal(ticketing_options_set_url(options, url), TICKETING_OK);
+    assert_int_equal(ticketing_broker_new_polled(options, &broker), TICKETING_OK);
+    ticketing_options_free(options);
+
+    lseek(fd, 0, SEEK_SET);
+    dprintf(fd, "%.*s\n", (int)(token_end - token), token);
+    close(fd);
+    char *directory = getcwd(NULL, 0);
+    assert_int_equal(chdir("/"), 0);
+    ticketing_status status = TICKETING_ERROR_NOT_CONNECTED;
+    for (int waited_ms = 0; waited_ms < PATIENCE_MS && status == TICKETING_ERROR_NOT_CONNECTED; waited_ms++) {
+        poll(NULL, 0, 1);
+        ticketing_broker_process(broker);
+        status = ticketing_broker_wait_ready(broker, 0);
+    }
+
+    assert_int_equal(chdir(directory), 0);
+    free(directory);
+    unlink(path);
+    ticketing_broker_free(broker);
+    ticketing_test_server_stop(server);
+    assert_int_equal(status, TICKETING_OK);
+}
+
 static void a_missing_or_failing_program_is_explained(void **state) {
     (void)state;
     char error[1024];
@@ -200,6 +238,7 @@ int main(void) {
         cmocka_unit_test(a_held_order_is_not_granted_again),
         cmocka_unit_test(the_same_program_works_with_one_server_and_with_a_tls_cluster),
         cmocka_unit_test(a_token_file_of_a_url_is_read_for_each_broker),
+        cmocka_unit_test(a_polled_broker_rereads_a_relative_token_file_after_chdir),
         cmocka_unit_test(a_missing_or_failing_program_is_explained),
         cmocka_unit_test(a_fork_that_stops_its_copy_leaves_the_server_running),
         cmocka_unit_test(the_input_ends_with_a_killed_process_while_its_fork_lives),

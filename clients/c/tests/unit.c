@@ -224,7 +224,7 @@ static void a_key_given_as_a_path_is_hidden(void **state) {
 /* Appends a certificate file, with `ending` in place of its final line feed. */
 static void append_certificate(int fd, const char *path, const char *ending) {
     buffer pem = {0};
-    assert_null(file_read(path, CA_FILE_SIZE_BYTES_MAX, &pem));
+    assert_null(file_read(path, 0, CA_FILE_SIZE_BYTES_MAX, &pem));
     dprintf(fd, "%.*s%s", (int)buffer_size(&pem) - 1, (const char *)buffer_bytes(&pem), ending);
     buffer_free(&pem);
 }

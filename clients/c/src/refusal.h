@@ -1,0 +1,13 @@
+/* Decides whether a refused handshake counts as Unauthorized, or whether the token file has a new token to try. */
+#ifndef TICKETING_REFUSAL_H
+#define TICKETING_REFUSAL_H
+
+#include "broker.h"
+
+/*
+ * Handles the refusal of a connection's token. A file system can be slow, so the token file is read on a short-lived
+ * thread, which then sets `broker->is_refused`. The caller holds the lock.
+ */
+void refusal_handle(ticketing_broker *broker, const connection *refused);
+
+#endif
