@@ -13,13 +13,13 @@
 #define WORD_COUNT_MAX 16
 #define KEY_COUNT_MAX 64
 
-#define OPTION_COUNT_MAX 10
+#define OPTION_COUNT_MAX 11
 #define MESSAGE_SIZE_MAX 2048
 #define EVENT_KIND_COUNT 5
 
 /* Each verb with its options. */
 static const char *const KNOWN[][1 + OPTION_COUNT_MAX] = {
-    {"open", "addrs", "mode", "fingerprint", "token", "tls", "server_name", "name", "pending", "events", "explain"},
+    {"open", "url", "addrs", "mode", "fingerprint", "token", "tls", "server_name", "name", "pending", "events", "explain"},
     {"ready", "broker", "timeout_ms", "explain"},
     {"acquire", "broker", "key", "wait_ms", "lease", "budget_ms", "hold_max", "wait_max_ms", "drop", "explain"},
     {"acquire-set", "broker", "keys", "wait_ms", "lease", "budget_ms", "hold_max", "wait_max_ms", "explain"},
@@ -171,7 +171,7 @@ static void unescape(char *text) {
 
 /* ---- Commands ------------------------------------------------------------------------------------------------- */
 
-static ticketing_status set_options(ticketing_options *options, const command *command, int *is_bad) {
+static ticketing_status set_servers(ticketing_options *options, const command *command, int *is_bad) {
     char *addresses = strdup(option(command, "addrs"));
     ticketing_status status = TICKETING_OK;
     char *rest = addresses;
@@ -188,6 +188,13 @@ static ticketing_status set_options(ticketing_options *options, const command *c
     } else if (strcmp(mode, "cluster") != 0 && strcmp(mode, "single") != 0) {
         *is_bad = 1;
     }
+    return status;
+}
+
+static ticketing_status set_options(ticketing_options *options, const command *command, int *is_bad) {
+    const char *url = option(command, "url");
+    ticketing_status status =
+        url != NULL ? ticketing_options_set_url(options, url) : set_servers(options, command, is_bad);
     const char *token = option(command, "token");
     if (token != NULL && status == TICKETING_OK) {
         size_t size;

@@ -21,12 +21,15 @@ using std::chrono::milliseconds;
 using std::chrono::seconds;
 
 struct BadCommand {};
+// The own error of a block with fail=yes.
+struct BlockFailed {};
 
 const std::map<std::string, std::set<std::string>> known = {
-    {"open", {"addrs", "mode", "fingerprint", "token", "tls", "server_name", "name", "pending", "events", "explain"}},
+    {"open", {"url", "addrs", "mode", "fingerprint", "token", "tls", "server_name", "name", "pending", "events", "explain"}},
     {"ready", {"broker", "timeout_ms", "explain"}},
     {"acquire", {"broker", "key", "wait_ms", "lease", "budget_ms", "hold_max", "wait_max_ms", "drop", "explain"}},
     {"acquire-set", {"broker", "keys", "wait_ms", "lease", "budget_ms", "hold_max", "wait_max_ms", "explain"}},
+    {"block", {"broker", "key", "wait_ms", "lease", "work_ms", "hold_max", "fail"}},
     {"cancel", {"target"}},
     {"release", {"ticket"}},
     {"lease-end", {"ticket"}},
@@ -132,13 +135,21 @@ std::string unescape(std::string text) {
     return text;
 }
 
-ticketing::Options options_of(const Arguments &arguments) {
+ticketing::Options servers_of(const Arguments &arguments) {
+    if (arguments.contains("url")) {
+        return ticketing::Options::from_url(arguments.at("url"));
+    }
     ticketing::Options options(split(unescape(arguments.at("addrs")), ','));
     if (arguments.at("mode") == "cluster") {
         options.fingerprint(arguments.count("fingerprint") ? arguments.at("fingerprint") : "");
     } else if (arguments.at("mode") != "single") {
         throw BadCommand();
     }
+    return options;
+}
+
+ticketing::Options options_of(const Arguments &arguments) {
+    ticketing::Options options = servers_of(arguments);
     if (arguments.count("token")) {
         options.token(unhex(arguments.at("token")));
     }
@@ -237,6 +248,25 @@ void acquire(const std::string &tag, const Arguments &arguments) {
     operations.put(tag, std::make_shared<ticketing::Operation>(std::move(operation)));
 }
 
+void block(const Arguments &arguments) {
+    const auto broker = brokers.find(arguments.at("broker"));
+    const std::string key = unhex(arguments.at("key"));
+    const ticketing::AcquireOptions options{.wait = milliseconds(std::stoll(arguments.at("wait_ms"))),
+                                            .lease = seconds(std::stoll(arguments.at("lease")))};
+    const auto work = [&arguments](ticketing::Ticket &) {
+        std::this_thread::sleep_for(milliseconds(std::stoll(arguments.at("work_ms"))));
+        if (arguments.contains("fail")) {
+            throw BlockFailed();
+        }
+    };
+
+    if (arguments.contains("hold_max")) {
+        broker->with_hold(key, options, seconds(std::stoll(arguments.at("hold_max"))), work);
+    } else {
+        broker->with_lock(key, options, work);
+    }
+}
+
 void release(const std::string &tag, const Arguments &arguments) {
     tickets.find(arguments.at("ticket"))->release_async([tag](ticketing_status status) {
         print(tag, status == TICKETING_OK         ? "released"
@@ -311,6 +341,9 @@ void run(const std::string &verb, const std::string &tag, const Arguments &argum
             print(tag, "ok");
         } else if (verb == "acquire" || verb == "acquire-set") {
             acquire(tag, arguments);
+        } else if (verb == "block") {
+            block(arguments);
+            print(tag, "ok");
         } else if (verb == "cancel") {
             operations.find(arguments.at("target"))->cancel();
             print(tag, "ok");
@@ -335,6 +368,8 @@ void run(const std::string &verb, const std::string &tag, const Arguments &argum
         const int code = error.rejection_code();
         print(tag, std::string("error ") + error.name() + (code == 0 ? "" : ' ' + std::to_string(code)) +
                        (arguments.count("explain") ? explanation(error.what()) : ""));
+    } catch (const BlockFailed &) {
+        print(tag, "failed");
     } catch (const BadCommand &) {
         print(tag, "error BadCommand");
     } catch (const std::out_of_range &) {
@@ -377,7 +412,7 @@ int main() {
         const std::string &tag = words.at(1);
         if (!is_known(verb, arguments)) {
             print(tag, "error BadCommand");
-        } else if (verb == "ready" || verb == "close" || verb == "pairs" ||
+        } else if (verb == "ready" || verb == "block" || verb == "close" || verb == "pairs" ||
                    (verb != "open" && arguments.count("explain"))) {
             start(verb, tag, arguments);
         } else {

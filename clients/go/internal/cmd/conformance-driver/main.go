@@ -144,7 +144,7 @@ func (d *driver) command(line string) {
 
 // known contains the options of every verb.
 var known = map[string]string{
-	"open":        " addrs mode fingerprint token tls server_name name pending events explain ",
+	"open":        " url addrs mode fingerprint token tls server_name name pending events explain ",
 	"ready":       " broker timeout_ms explain ",
 	"acquire":     " broker key wait_ms lease budget_ms hold_max wait_max_ms drop explain ",
 	"acquire-set": " broker keys wait_ms lease budget_ms hold_max wait_max_ms explain ",
@@ -217,6 +217,9 @@ func open(options map[string]string, events *events) (*ticketing.Broker, error) 
 	}
 	if options["events"] == "yes" {
 		settings = append(settings, ticketing.WithListener(events.listener()))
+	}
+	if url, ok := options["url"]; ok {
+		return ticketing.FromURL(url, settings...)
 	}
 	addresses := strings.NewReplacer("%20", " ", "%09", "\t").Replace(options["addrs"])
 	switch options["mode"] {
