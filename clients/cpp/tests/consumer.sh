@@ -88,13 +88,20 @@ expect_optimisation -O0 -DDEFINITIONS=-O0
 expect_optimisation '' -DCMAKE_BUILD_TYPE=Debug
 expect_optimisation -O3 -DCMAKE_BUILD_TYPE=Release
 
+# Each public header compiles on its own without a -std flag, as in a build that doesn't use CMake.
+strict=(-fsyntax-only -Wall -Wextra -Wpedantic -Werror -I "$work/installed/include")
+for header in "$work"/installed/include/ticketing/*; do
+  "${CXX:-c++}" "${strict[@]}" -x c++ "$header"
+  [[ $header == *.hpp ]] || "${CC:-cc}" "${strict[@]}" -x c "$header"
+done
+
 # The compiler warns if a returned ticket is not kept.
 cat >"$work/dropped.cpp" <<'C'
 #include <ticketing/ticketing.hpp>
 
 void work(ticketing::Broker& broker) { broker.acquire("order-1234", {}); }
 C
-"${CXX:-c++}" -std=c++23 -fsyntax-only -I "$work/installed/include" "$work/dropped.cpp" 2>&1 | grep -q nodiscard
+"${CXX:-c++}" -fsyntax-only -I "$work/installed/include" "$work/dropped.cpp" 2>&1 | grep -q nodiscard
 
 # An older C library lacks functions that the header calls. Both the source archive and the installed package refuse it.
 cat >"$(find "$work/installed" -name ticketing-config-version.cmake)" <<'CMAKE'
