@@ -1,7 +1,9 @@
 package ticketing
 
 import (
+	"bytes"
 	"encoding/binary"
+	"encoding/pem"
 	"os"
 	"path/filepath"
 	"strings"
@@ -39,9 +41,15 @@ func TestCAFileIsAcceptedAsPeopleSaveIt(t *testing.T) {
 }
 
 func TestErrorOfACAFileNamesItAndTheCause(t *testing.T) {
+	content, err := os.ReadFile(newAuthority(t).file)
+	expect(t, err, nil)
+	ca, _ := pem.Decode(content)
+	ca.Bytes = bytes.Replace(ca.Bytes, []byte{2, 1, 1}, []byte{2, 1, 0xff}, 1) // The serial number 1 becomes -1, in DER.
+
 	for path, cause := range map[string]string{
-		saved(t, ""): "it contains no certificate",
-		saved(t, "-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n"): "its certificate is damaged",
+		saved(t, ""):                             "it contains no certificate",
+		saved(t, string(pem.EncodeToMemory(ca))): "its certificate cannot be parsed (x509: negative serial number)",
+		saved(t, "-----BEGIN CERTIFICATE-----\nA?AA\n-----END CERTIFICATE-----\n"): "its certificate is damaged",
 		saved(t, strings.Repeat("x", caFileSizeBytesMax+1)):                        "it is larger than 4 MiB",
 	} {
 		_, err := TrustCAFile(path)
