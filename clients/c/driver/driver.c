@@ -19,7 +19,8 @@
 
 /* Each verb with its options. */
 static const char *const KNOWN[][1 + OPTION_COUNT_MAX] = {
-    {"open", "url", "addrs", "mode", "fingerprint", "token", "tls", "server_name", "name", "pending", "events", "explain"},
+    {"open", "url", "addrs", "mode", "fingerprint", "token", "tls", "server_name", "name", "pending", "events",
+     "explain"},
     {"ready", "broker", "timeout_ms", "explain"},
     {"acquire", "broker", "key", "wait_ms", "lease", "budget_ms", "hold_max", "wait_max_ms", "drop", "explain"},
     {"acquire-set", "broker", "keys", "wait_ms", "lease", "budget_ms", "hold_max", "wait_max_ms", "explain"},

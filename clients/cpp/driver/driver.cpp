@@ -25,7 +25,8 @@ struct BadCommand {};
 struct BlockFailed {};
 
 const std::map<std::string, std::set<std::string>> known = {
-    {"open", {"url", "addrs", "mode", "fingerprint", "token", "tls", "server_name", "name", "pending", "events", "explain"}},
+    {"open",
+     {"url", "addrs", "mode", "fingerprint", "token", "tls", "server_name", "name", "pending", "events", "explain"}},
     {"ready", {"broker", "timeout_ms", "explain"}},
     {"acquire", {"broker", "key", "wait_ms", "lease", "budget_ms", "hold_max", "wait_max_ms", "drop", "explain"}},
     {"acquire-set", {"broker", "keys", "wait_ms", "lease", "budget_ms", "hold_max", "wait_max_ms", "explain"}},
