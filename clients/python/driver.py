@@ -21,6 +21,7 @@ TERMS = ("wait_ms", "wait_max_ms", "lease", "budget_ms", "hold_max")
 KNOWN = {
     "open": {
         "explain",
+        "url",
         "addrs",
         "mode",
         "fingerprint",
@@ -34,7 +35,7 @@ KNOWN = {
     "ready": {"explain", "broker", "timeout_ms"},
     "acquire": {"explain", "broker", "key", "drop", *TERMS},
     "acquire-set": {"explain", "broker", "keys", *TERMS},
-    "block": {"explain", "broker", "key", "wait_ms", "lease", "work_ms"},
+    "block": {"explain", "broker", "key", "wait_ms", "lease", "work_ms", "hold_max", "fail"},
     "cancel": {"target"},
     "release": {"ticket"},
     "drop": {"ticket"},
@@ -57,6 +58,10 @@ class BadCommandError(Exception):
     """The contract has no such command."""
 
 
+class WorkError(Exception):
+    """The error of a block with fail=yes."""
+
+
 def name(error: BaseException) -> str:
     """Return the name of an error in the contract."""
     if isinstance(error, ticketing.RejectedError):
@@ -72,6 +77,8 @@ def name(error: BaseException) -> str:
 
 def failure(tag: str, error: BaseException, explain: bool) -> str:
     """Return the outcome of a command that has failed."""
+    if isinstance(error, WorkError):
+        return f"{tag} failed"
     outcome = f"{tag} error {name(error)}"
     if explain and name(error) != "BadCommand":
         return f"{outcome} message={(str(error) or name(error)).encode().hex()}"
@@ -146,6 +153,8 @@ class Counter(ticketing.Listener):
 
 def settings(options: Options) -> dict[str, Any]:
     """Return the arguments of a broker for the options of an open command."""
+    if "url" in options:
+        return {"url": options["url"]}
     cluster = {"single": False, "cluster": True}[options["mode"]]
     given: dict[str, Any] = {
         "addresses": options["addrs"].replace("%20", " ").replace("%09", "\t").split(","),
@@ -243,7 +252,8 @@ class AsyncDriver:
             verb, tag, options = parse(line)
             if verb == "open":
                 given = settings(options)
-                self.brokers[tag] = ticketing.AsyncBroker(**given)
+                create = ticketing.AsyncBroker.from_url if "url" in given else ticketing.AsyncBroker
+                self.brokers[tag] = create(**given)
                 self.listeners[tag] = given.get("listener")
                 write(f"{tag} ok")
             elif verb == "cancel":
@@ -300,6 +310,8 @@ class AsyncDriver:
     async def block(self, tag: str, options: Options) -> str:
         async with self.brokers[options["broker"]].acquire(text(options["key"]), **terms(options)):
             await asyncio.sleep(int(options["work_ms"]) / 1000)
+            if options.get("fail") == "yes":
+                raise WorkError
         return f"{tag} ok"
 
     async def release(self, tag: str, options: Options) -> str:
@@ -356,7 +368,8 @@ class BlockingDriver:
             verb, tag, options = parse(line)
             if verb == "open":
                 given = settings(options)
-                self.brokers[tag] = ticketing.Broker(**given)
+                create = ticketing.Broker.from_url if "url" in given else ticketing.Broker
+                self.brokers[tag] = create(**given)
                 self.listeners[tag] = given.get("listener")
                 write(f"{tag} ok")
             elif verb == "cancel":
@@ -410,6 +423,8 @@ class BlockingDriver:
     def block(self, tag: str, options: Options) -> str:
         with self.brokers[options["broker"]].acquire(text(options["key"]), **terms(options)):
             sleep(int(options["work_ms"]) / 1000)
+            if options.get("fail") == "yes":
+                raise WorkError
         return f"{tag} ok"
 
     def release(self, tag: str, options: Options) -> str:

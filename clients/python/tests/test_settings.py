@@ -56,7 +56,7 @@ def test_number_of_addresses(count: int) -> None:
 @pytest.mark.parametrize(("size", "valid"), [(0, False), (15, False), (16, True), (4096, True), (4097, False)])  # fmt: skip  # noqa: E501
 def test_token_size(size: int, valid: bool) -> None:
     if valid:
-        assert settings(token="t" * size).token == b"t" * size
+        assert settings(token="t" * size).token.value == b"t" * size
     else:
         with pytest.raises(InvalidInputError):
             settings(token=bytes(size))
@@ -174,6 +174,6 @@ def test_values_as_people_type_them() -> None:
     with pytest.raises(InvalidInputError, match="brackets"):
         settings("::1")
     for end, kept in ((b"\r\n", b""), (b"\r", b""), (b"\n\n", b"\n"), (b"\n\r", b"\n")):
-        assert settings(token=b"t" * 16 + end).token == b"t" * 16 + kept
+        assert settings(token=b"t" * 16 + end).token.value == b"t" * 16 + kept
     cluster = settings(["localhost"] * 3, fingerprint=f" {'AB' * 32}\n")
     assert cluster.domain.fingerprint == b"\xab" * 32

@@ -2,6 +2,7 @@
 
 import asyncio
 import json
+import os
 import random
 import ssl
 import string
@@ -179,7 +180,7 @@ def with_token_file(path: Path) -> Settings:
 )
 def test_a_token_file_as_people_save_it(data: bytes, tmp_path: Path) -> None:
     (path := tmp_path / "my token").write_bytes(data)
-    assert with_token_file(path).token == TOKEN.encode()
+    assert with_token_file(path).token.value == TOKEN.encode()
 
 
 @pytest.mark.parametrize(
@@ -214,16 +215,46 @@ def test_a_missing_token_file_is_named_by_its_setting() -> None:
 def test_a_token_file_gives_a_token_of_the_server(case: dict[str, Any], tmp_path: Path) -> None:
     (path := tmp_path / "token").write_bytes(bytes.fromhex(case["hex"]))
     try:
-        outcome = with_token_file(path).token.hex()
+        outcome = with_token_file(path).token.value.hex()
     except InvalidInputError:
         outcome = "reject"
     assert outcome in case["client_outcomes"]
 
 
+def test_a_token_file_is_read_again_through_its_link_after_chdir(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.chdir(tmp_path)
+    Path("old").write_text(TOKEN)
+    Path("new").write_text(f"{TOKEN}-new")
+    (link := tmp_path / "token").symlink_to("old")
+    token = Idle.from_env({"TICKETING_TOKEN_FILE": "token"})._settings.token
+
+    monkeypatch.chdir(tmp_path.parent)
+    link.unlink()
+    link.symlink_to("new")
+    assert token.replace(TOKEN.encode())
+    assert token.value == f"{TOKEN}-new".encode()
+
+
+def test_a_pipe_that_appears_after_the_check_for_a_regular_file_does_not_block(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    (path := tmp_path / "token").write_text(TOKEN)
+    token = with_token_file(path).token
+
+    path.unlink()
+    os.mkfifo(path)
+    monkeypatch.setattr(os.path, "isfile", lambda _: True)
+    assert not token.replace(TOKEN.encode())
+    with open(path, "r+b", buffering=0):  # A writer that writes nothing.
+        assert not token.replace(TOKEN.encode())
+
+
 def test_a_token_loses_one_line_end_and_no_more() -> None:
     for end, rest in (("", ""), ("\r\n", ""), ("\n\n", "\n"), ("\r\r", "\r"), (" ", " ")):
         broker = Idle.from_env({"TICKETING_TOKEN": TOKEN + end})
-        assert broker._settings.token == (TOKEN + rest).encode()
+        assert broker._settings.token.value == (TOKEN + rest).encode()
 
 
 def test_only_insecure_turns_verification_off() -> None:
@@ -241,8 +272,10 @@ def test_arguments_complete_a_url_and_must_not_contradict_it() -> None:
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     broker = Idle.from_url("ticketings://a.example", token=TOKEN, ssl=context, pending_limit=7)
     settings = broker._settings
-    assert (settings.token, settings.ssl, settings.pending_limit) == (TOKEN.encode(), context, 7)
-    assert Idle.from_url(f"ticketing://{TOKEN}@a", token=TOKEN)._settings.token == TOKEN.encode()
+    assert settings.token.value == TOKEN.encode()
+    assert (settings.ssl, settings.pending_limit) == (context, 7)
+    same = Idle.from_url(f"ticketing://{TOKEN}@a", token=TOKEN)
+    assert same._settings.token.value == TOKEN.encode()
     for url in (f"ticketing://{TOKEN}-other@a", "ticketing://a?token_file=t"):
         assert "token argument" in refusal(partial(Idle.from_url, url, token=TOKEN))
     for url in ("ticketing://localhost", "ticketings://localhost?ca=ca.pem"):

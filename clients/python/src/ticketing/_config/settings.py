@@ -6,7 +6,7 @@ import math
 import os
 import ssl as _ssl
 from collections.abc import Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass
 from numbers import Number
 from typing import NamedTuple
 
@@ -15,6 +15,7 @@ from .._errors import InvalidInputError
 from .._listener import Listener
 from .client_name import ClientName
 from .tls import lenient, trusting
+from .token_file import Token
 
 
 @dataclass(frozen=True)
@@ -64,7 +65,7 @@ class Settings:
 
     addresses: tuple[Address, ...]
     domain: Domain
-    token: bytes = field(repr=False)
+    token: Token
     ssl: _ssl.SSLContext | None
     server_hostname: str | None
     pending_limit: int
@@ -128,7 +129,7 @@ class Settings:
         return cls(
             parsed,
             Domain(None if fingerprint is None else _fingerprint(fingerprint)),
-            secret,
+            Token(secret),
             _context(ssl),
             server_hostname,
             pending_limit,

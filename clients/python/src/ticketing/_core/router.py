@@ -81,7 +81,7 @@ class Router:
 
         #: The most recent failure by its address. Empty until there is one.
         self._last_failure: dict[Address, str] = {}
-        #: Whether the last completed handshake was refused.
+        #: Whether the last completed handshake was refused, and there is no newer token to try.
         self._refused = False
 
     def start(self, now: float) -> None:
@@ -215,9 +215,11 @@ class Router:
             self._turn = (self._turn + 1) % len(self.connections)
         self._current = None
 
-    def token_refused(self) -> str:
-        """Record a handshake that the server has refused, and return the reason to report."""
-        self._refused = True
+    def token_refused(self, token: bytes) -> str:
+        """Record a handshake in which `token` was refused, and return the reason to report."""
+        self._refused = not self._settings.token.replace(token)
+        if not self._refused:
+            return "the server refused the token; trying the new one from its file"
         return str(self._unauthorized("the server"))
 
     def connection_usable(self, connection: Connection, now: float) -> None:
@@ -282,7 +284,7 @@ class Router:
 
     def _unauthorized(self, server: str) -> TicketingError:
         settings = self._settings
-        return unauthorized(settings.token, is_cluster=settings.voters > 0, server=server)
+        return unauthorized(settings.token.value, is_cluster=settings.voters > 0, server=server)
 
     def _with_slot(self, slot: int) -> Connection | None:
         return next(
