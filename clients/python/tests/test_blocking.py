@@ -172,6 +172,19 @@ def test_a_dropped_ticket_is_released_with_a_warning(bench: Bench) -> None:
     assert bench.answer("R").token == 41
 
 
+def test_a_ticket_can_be_dropped_in_a_frame_without_a_line_number(bench: Bench) -> None:
+    def drop() -> None:
+        calls.clear()
+
+    drop.__code__ = drop.__code__.replace(co_linetable=b"")
+    calls = [bench.acquire()]
+    bench.answer("A", 41)
+    calls[0].result(PATIENCE)
+    with pytest.warns(RuntimeWarning, match="without being released"):
+        drop()
+    assert bench.answer("R").token == 41
+
+
 def test_a_dropped_broker_closes_after_its_tickets() -> None:
     before = set(threading.enumerate())
     with serve() as server, ThreadPoolExecutor(1) as pool:

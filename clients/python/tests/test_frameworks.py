@@ -115,6 +115,16 @@ def test_gunicorn_with_preload(
             check_workers(url, ticketing_broker)
 
 
+@pytest.mark.ticketing(tls=True, long_holds=True)
+@pytest.mark.usefixtures("ticketing_server")
+@pytest.mark.parametrize("mode", ["normal", "all"])
+def test_a_fork_cannot_interrupt_an_import_because_no_thread_imports(
+    mode: str, tmp_path: Path
+) -> None:
+    program = [sys.executable, "-X", f"lazy_imports={mode}", "-m", "importing_program"]
+    assert subprocess.check_output(program, cwd=tmp_path, text=True, timeout=3 * PATIENCE) == ""
+
+
 @pytest.mark.ticketing(tls=True)
 @pytest.mark.parametrize(
     "options",

@@ -1,12 +1,15 @@
 """The listener sees the context variables of the call that it reports, and of no other call."""
 
 import asyncio
+import subprocess
+import sys
 from contextvars import Context, ContextVar
 
 import pytest
 
 import ticketing
 from operating import until
+from support import PATIENCE, SOURCES
 from ticketing import AsyncBroker, Broker, Listener
 from ticketing.jobs import run_once
 
@@ -99,3 +102,23 @@ def test_the_end_of_a_minimum_hold_belongs_to_no_call() -> None:
     recorder = Recorder()
     asyncio.run(main())
     assert ("released", "job") in recorder.seen
+
+
+CALLBACKS = """
+import contextvars, queue, ticketing
+
+request = contextvars.ContextVar("request", default=None)
+request.set("creator")
+seen = queue.Queue()
+with ticketing.Broker.from_env() as broker:
+    ticket = broker.acquire("k", wait=20, lease=3)
+    ticket.on_lease_end(lambda: seen.put(request.get()))
+    assert seen.get() is None
+ticket.on_lease_end(lambda: seen.put(request.get()))
+assert seen.get() is None
+"""
+
+
+def test_threads_inherit_no_context_with_the_default_of_free_threaded_builds() -> None:
+    program = [sys.executable, "-X", "thread_inherit_context=1", "-c", CALLBACKS]
+    subprocess.run(program, cwd=SOURCES, check=True, timeout=3 * PATIENCE)

@@ -35,6 +35,7 @@ from ._errors import (
     TimeoutError,
     UnauthorizedError,
 )
+from ._imports import resolve_lazy_imports as _resolve_lazy_imports
 from ._listener import Listener
 
 __all__ = [
@@ -64,3 +65,5 @@ __all__ = [
     "UnauthorizedError",
     "key_for_name",
 ]
+
+_resolve_lazy_imports(__name__)

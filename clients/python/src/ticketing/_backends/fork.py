@@ -6,6 +6,7 @@ import sys
 import threading
 import traceback
 from collections.abc import Callable, Iterator
+from contextvars import Context
 from time import sleep
 from typing import Final
 
@@ -146,7 +147,8 @@ def guarded_thread(work: Callable[[], None], name: str) -> threading.Thread:
             if threading.get_native_id() != creator:  # A greenlet has no native thread to exit.
                 fork_guard().begin_exit()
 
-    return threading.Thread(target=run, name=name, daemon=True)
+    # In a free-threaded build, a thread inherits its creator's context variables by default.
+    return threading.Thread(target=run, name=name, daemon=True, context=Context())
 
 
 if hasattr(os, "register_at_fork"):

@@ -1,14 +1,15 @@
 """Look-ups of host names."""
 
-# getaddrinfo() would import this in the broker's thread. If the process forked during that import,
-# the module's import lock would stay locked in the child.
-import encodings.idna  # noqa: F401
 import socket
 from collections.abc import Callable
 
 from .._config.settings import Address
 from .._core.connection import Found
 from .fork import fork_guard, guarded_thread
+
+# getaddrinfo() would import the codecs for host names in the broker's thread. If the process forked
+# during that import, the module's import lock would stay locked in the child.
+"\xfc".encode("idna")
 
 
 def look_up(address: Address, done: Callable[[Found], None]) -> None:

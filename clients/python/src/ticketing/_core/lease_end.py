@@ -3,6 +3,7 @@
 import threading
 import time
 from collections.abc import Callable
+from contextvars import Context
 
 from .lease import Grant
 from .timers import Timers
@@ -53,7 +54,9 @@ class LeaseEnd:
         """Watch the lease in a thread, because work may continue after the broker has closed."""
         self._timers.cancel(self)
         try:
-            threading.Thread(target=self._wait, name="ticketing-lease-end", daemon=True).start()
+            threading.Thread(
+                target=self._wait, name="ticketing-lease-end", daemon=True, context=Context()
+            ).start()
         except RuntimeError:  # Python is shutting down, or the system has no more threads.
             if threading.main_thread().is_alive():
                 self._tell()
