@@ -288,7 +288,6 @@ class AsyncDriver:
         try:
             write(await work(tag, options))
         except (Exception, asyncio.CancelledError) as error:
-            print(f"{tag}: {error!r}", file=sys.stderr)
             write(failure(tag, error, options.get("explain") == "yes"))
 
     async def ready(self, tag: str, options: Options) -> str:
@@ -396,7 +395,6 @@ class BlockingDriver:
         try:
             write(work(tag, options))
         except Exception as error:
-            print(f"{tag}: {error!r}", file=sys.stderr)
             write(failure(tag, error, options.get("explain") == "yes"))
         self.cancellations.pop(tag, None)
 
