@@ -6,9 +6,9 @@ TICKETING_URL must name a server with TLS and long holds.
 import asyncio
 import builtins
 import contextlib
+import logging
 import os
 import socket
-import sys
 import threading
 import time
 from pathlib import Path
@@ -24,7 +24,7 @@ main_thread = threading.get_ident()
 
 def record_import(name: str, *arguments: Any, **options: Any) -> Any:
     if threading.get_ident() != main_thread:
-        print(f"{sys._getframe(1).f_globals['__name__']} imports {name}")
+        print(name)
     return original_import(name, *arguments, **options)
 
 
@@ -34,6 +34,7 @@ def getaddrinfo(host: str, port: int, *, flags: int, **options: Any) -> Any:
     return original_getaddrinfo(host, port, flags=flags, **options)
 
 
+logging.basicConfig(level=logging.DEBUG)
 builtins.__import__ = record_import
 socket.getaddrinfo = getaddrinfo  # type: ignore[assignment]
 
