@@ -144,4 +144,9 @@ test("await using throws after an overrun, unless the program can know of the lo
   await overrun(ignore, watch);
   // The signal has had no chance to abort, as after work that blocks the event loop.
   await assert.rejects(overrun(watch, ignore), LeaseEndedError);
+  // The program's own release counts even if it fails.
+  await overrun(
+    () => broker.close(),
+    (ticket) => assert.rejects(release(ticket)),
+  );
 });

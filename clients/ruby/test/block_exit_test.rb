@@ -42,6 +42,21 @@ class BlockExitTest < Minitest::Test
     end
   end
 
+  def test_a_forked_child_that_exits_from_the_block_prints_no_loss
+    _, errors = capture_subprocess_io do
+      @broker.acquire("k", wait: 5, lease: 1) do |ticket|
+        child = fork
+        next ticket.release && Process.wait(child) if child
+
+        overrun(ticket)
+        exit
+      end
+    rescue SystemExit
+      exit!
+    end
+    assert_empty errors
+  end
+
   def test_a_late_break_raises_while_an_earlier_exception_is_being_handled
     raise KeyError
   rescue KeyError

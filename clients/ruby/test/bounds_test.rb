@@ -44,6 +44,12 @@ class BoundsTest < Minitest::Test
     script.close
   end
 
+  def test_a_huge_limit_does_not_end_the_wait
+    waiter = Thread.new { Ticketing.const_get(:Call).new.wait(1e11, 0) }
+    assert_nil waiter.join(0.1)
+    waiter.kill
+  end
+
   def test_a_pause_of_the_whole_process_does_not_hide_an_answer
     script = Script.new
     program = IO.popen([RbConfig.ruby, "-I#{__dir__}/../lib", "-rticketing", "-e", <<~RUBY, script.address])

@@ -380,6 +380,15 @@ class EngineTest < Minitest::Test
     assert_instance_of ReleaseUnconfirmedError, release.outcome
   end
 
+  def test_an_exit_waits_for_a_release_that_was_unconfirmed
+    world = World.single
+    release = world.release(world.grant(1))
+    world.pass(5)
+    assert_instance_of ReleaseUnconfirmedError, release.outcome
+    world.engine.release_and_close(world.now)
+    refute_predicate world.engine, :closed?
+  end
+
   def test_close_ends_calls_that_wait_for_a_connection
     world = World.new
     ready = world.ready(100)
