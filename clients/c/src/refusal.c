@@ -31,8 +31,13 @@ static void *read_token(void *context) {
     broker_unlock(broker);
 
     ticketing_options_free(found);
-    broker_release(broker);
     return NULL;
+}
+
+void refusal_join(ticketing_broker *broker) {
+    if (broker->has_token_reader) {
+        pthread_join(broker->token_reader, NULL);
+    }
 }
 
 void refusal_handle(ticketing_broker *broker, const connection *refused) {
@@ -41,14 +46,11 @@ void refusal_handle(ticketing_broker *broker, const connection *refused) {
         return;
     }
 
-    if (broker->token_path != NULL) {
-        pthread_t thread;
-        broker->is_reading_token = thread_start(&thread, read_token, broker_retain(broker));
-        if (broker->is_reading_token) {
-            pthread_detach(thread);
-            return;
-        }
-        broker_release(broker);
+    /* The previous reader is done with the file and the lock, so this doesn't wait for either. */
+    refusal_join(broker);
+    broker->has_token_reader = broker->token_path != NULL && thread_start(&broker->token_reader, read_token, broker);
+    broker->is_reading_token = broker->has_token_reader;
+    if (!broker->is_reading_token) {
+        broker->is_refused = 1;
     }
-    broker->is_refused = 1;
 }

@@ -9,5 +9,7 @@
  * thread, which then sets `broker->is_refused`. The caller holds the lock.
  */
 void refusal_handle(ticketing_broker *broker, const connection *refused);
+/* Waits for that thread before the broker is destroyed, because the program may unload this code next. */
+void refusal_join(ticketing_broker *broker);
 
 #endif

@@ -127,7 +127,8 @@ test("withLock's warning arrives before its caller continues, with the key escap
   assert.match(warning.message, /^the lock on "a\\u001b" \(fencing token 7\) ended before the work did.*an operator freed it/);
 });
 
-test("await using throws after an overrun, unless the program can know of the loss", async () => {
+test("await using throws after an overrun, unless the program can know of the loss", async (t) => {
+  const warnings = recordWarnings(t);
   const broker = await forgetful();
   const overrun = async (before: (ticket: Ticket) => unknown, after: (ticket: Ticket) => unknown): Promise<void> => {
     await using ticket = await broker.acquire("k", TIMES);
@@ -141,7 +142,9 @@ test("await using throws after an overrun, unless the program can know of the lo
 
   await overrun(release, ignore);
   await overrun(ignore, release);
+  assert.deepEqual(await warnings(), []);
   await overrun(ignore, watch);
+  assert.match((await warnings()).join("\n"), /^the lock on "k" .* ended before the work did.*$/);
   // The signal has had no chance to abort, as after work that blocks the event loop.
   await assert.rejects(overrun(watch, ignore), LeaseEndedError);
   // The program's own release counts even if it fails.
