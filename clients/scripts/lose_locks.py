@@ -107,6 +107,10 @@ class Run:
         """Return all that the command has printed so far."""
         return (self.directory / "output").read_text(errors="replace")
 
+    def step_count(self) -> int:
+        """Count the prompts so far, apart from those that a compiler's warning quotes."""
+        return self.output().count(f"{PROMPT}\n")
+
     def error(self, problem: str) -> CheckError:
         """Return an error that includes the output."""
         return CheckError(f"{problem}\n{self.output()}")
@@ -142,7 +146,7 @@ class Run:
         self.process.stdin.write(b"\n" * (number - 1))
         self.wait_until(
             f"step {number}",
-            lambda: self.has_ended() or self.output().count(PROMPT) == number,
+            lambda: self.has_ended() or self.step_count() == number,
             POLL_SECONDS,
         )
         if self.has_ended():
@@ -178,7 +182,7 @@ def count_steps(example: Example) -> int:
                 'no step printed "fencing token" and a token; '
                 f"if the program does no work under a lock, add it to EXEMPT in {SCRIPT}"
             )
-        return run.output().count(PROMPT)
+        return run.step_count()
 
 
 def check_loss(run: Run) -> None:

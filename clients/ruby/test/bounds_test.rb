@@ -50,23 +50,22 @@ class BoundsTest < Minitest::Test
     waiter.kill
   end
 
-  def test_a_pause_of_the_whole_process_does_not_hide_an_answer
-    script = Script.new
-    program = IO.popen([RbConfig.ruby, "-I#{__dir__}/../lib", "-rticketing", "-e", <<~RUBY, script.address])
-      timing = Ticketing::TIMING.dup.tap { |quick| quick.answer_grace = 0 }
-      print Ticketing.open(ARGV[0], timing: timing).acquire("k", wait: 1, lease: 30).token
+  def test_a_pause_of_the_whole_process_leaves_the_backend_time_to_answer
+    IO.popen([RbConfig.ruby, "-I#{__dir__}/../lib", "-rticketing", "-e", <<~RUBY]) do |program|
+      call = Ticketing.const_get(:Call).new
+      Thread.new do
+        Thread.pass until Thread.main.stop?
+        Process.kill(:STOP, Process.pid)
+        sleep(0.05)
+        call.end_with(41)
+      end
+      print call.wait(1, 1)
     RUBY
-    2.times { script.accept }
-    peer, request = script.next
-
-    Process.kill(:STOP, program.pid)
-    peer.reply("A", request.request_id, 41)
-    sleep(1.2 + TIMING.caller_margin)
-    Process.kill(:CONT, program.pid)
-    script.answer("R")
-    assert_equal "41", program.read
-  ensure
-    [program, script].compact.each(&:close)
+      Process.wait(program.pid, Process::WUNTRACED)
+      sleep(2.1)
+      Process.kill(:CONT, program.pid)
+      assert_equal "41", program.read
+    end
   end
 
   def granted(world, suspension: 0, budget: 0)
