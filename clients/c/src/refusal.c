@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "fork.h"
 #include "mutex.h"
 #include "text.h"
 #include "thread.h"
@@ -35,7 +36,8 @@ static void *read_token(void *context) {
 }
 
 void refusal_join(ticketing_broker *broker) {
-    if (broker->has_token_reader) {
+    /* A forked child doesn't have its parent's threads. */
+    if (broker->has_token_reader && !broker_is_inherited(broker)) {
         pthread_join(broker->token_reader, NULL);
     }
 }

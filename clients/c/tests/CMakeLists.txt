@@ -23,6 +23,7 @@ foreach(name blocking hold lease line wait withdrawal)
   target_sources(test-${name} PRIVATE clocks.c)
   target_link_options(test-${name} PRIVATE -Wl,--wrap=clock_gettime)
 endforeach()
+target_link_options(test-dev PRIVATE -Wl,--wrap=stat)
 target_link_options(test-reasons PRIVATE -Wl,--wrap=connect)
 target_link_options(test-blocking PRIVATE -Wl,--wrap=send -Wl,--wrap=write)
 

@@ -1,6 +1,7 @@
 /* Tests the helper for users' tests, and the constructors for a URL and the environment. ticketing-server is on the
  * PATH. */
 #include <errno.h>
+#include <fcntl.h>
 #include <poll.h>
 #include <setjmp.h>
 #include <signal.h>
@@ -18,6 +19,7 @@
 
 #define TOKEN "s3cr3t-0123456789"
 #define PATIENCE_MS 30000
+#define SLOW_DISK_MS 300
 
 static const ticketing_acquire_options TIMES = {.wait_ms = 5000, .lease_seconds = 30};
 
@@ -72,52 +74,65 @@ static void the_same_program_works_with_one_server_and_with_a_tls_cluster(void *
     unsetenv("TICKETING_URL");
 }
 
+/* A server with TLS, and options that take its token from a file with a relative path. */
+typedef struct token_file {
+    ticketing_test_server *server;
+    ticketing_options *options;
+    char path[16];
+    /* The server's token. The file starts with a different one. */
+    char token[256];
+} token_file;
+
+static void write_token(const token_file *file, const char *token) {
+    int fd = open(file->path, O_WRONLY | O_TRUNC);
+    assert_true(dprintf(fd, "# for the shop\r\n%s\r\n", token) > 0);
+    close(fd);
+}
+
+static token_file begin_with_token_file(void) {
+    token_file file = {.server = ticketing_test_server_start(NULL, 1, TICKETING_TEST_TLS, NULL, 0),
+                       .options = ticketing_options_new(),
+                       .path = "token-XXXXXX"};
+    assert_non_null(file.server);
+    close(mkstemp(file.path));
+    write_token(&file, TOKEN);
+
+    const char *token = ticketing_test_server_url(file.server) + strlen("ticketings://");
+    const char *token_end = strchr(token, '@');
+    snprintf(file.token, sizeof file.token, "%.*s", (int)(token_end - token), token);
+    char url[1024];
+    snprintf(url, sizeof url, "ticketings://%s&token_file=%s", token_end + 1, file.path);
+    assert_int_equal(ticketing_options_set_url(file.options, url), TICKETING_OK);
+    return file;
+}
+
+static void end_with_token_file(const token_file *file) {
+    unlink(file->path);
+    ticketing_options_free(file->options);
+    ticketing_test_server_stop(file->server);
+}
+
 static void a_token_file_of_a_url_is_read_for_each_broker(void **state) {
     (void)state;
-    ticketing_test_server *server = ticketing_test_server_start(NULL, 1, TICKETING_TEST_TLS, NULL, 0);
-    assert_non_null(server);
-    const char *token = ticketing_test_server_url(server) + strlen("ticketings://");
-    const char *token_end = strchr(token, '@');
-    char path[] = "token-XXXXXX";
-    int fd = mkstemp(path);
-    dprintf(fd, "# for the shop\r\n%.*s\r\n", (int)(token_end - token), token);
-    close(fd);
-    char url[1024];
-    snprintf(url, sizeof url, "ticketings://%s&token_file=%s", token_end + 1, path);
-    ticketing_options *options = ticketing_options_new();
+    token_file file = begin_with_token_file();
+    write_token(&file, file.token);
     ticketing_broker *broker = NULL;
-    assert_int_equal(ticketing_options_set_url(options, url), TICKETING_OK);
-    assert_int_equal(ticketing_broker_new(options, &broker), TICKETING_OK);
-    unlink(path);
-    assert_int_equal(ticketing_broker_wait_ready(broker, 30000), TICKETING_OK);
+    assert_int_equal(ticketing_broker_new(file.options, &broker), TICKETING_OK);
+    unlink(file.path);
+    assert_int_equal(ticketing_broker_wait_ready(broker, PATIENCE_MS), TICKETING_OK);
     ticketing_broker_free(broker);
-    assert_int_equal(ticketing_broker_new_polled(options, &broker), TICKETING_ERROR_INVALID_INPUT);
-    assert_non_null(strstr(ticketing_options_error(options), "token_file (TICKETING_TOKEN_FILE)"));
-    ticketing_options_free(options);
-    ticketing_test_server_stop(server);
+    assert_int_equal(ticketing_broker_new_polled(file.options, &broker), TICKETING_ERROR_INVALID_INPUT);
+    assert_non_null(strstr(ticketing_options_error(file.options), "token_file (TICKETING_TOKEN_FILE)"));
+    end_with_token_file(&file);
 }
 
 static void a_polled_broker_rereads_a_relative_token_file_after_chdir(void **state) {
     (void)state;
-    ticketing_test_server *server = ticketing_test_server_start(NULL, 1, TICKETING_TEST_TLS, NULL, 0);
-    assert_non_null(server);
-    const char *token = ticketing_test_server_url(server) + strlen("ticketings://");
-    const char *token_end = strchr(token, '@');
-    char path[] = "token-XXXXXX";
-    int fd = mkstemp(path);
-    dprintf(fd, TOKEN);
-
-    char url[1024];
-    snprintf(url, sizeof url, "ticketings://%s&token_file=%s", token_end + 1, path);
-    ticketing_options *options = ticketing_options_new();
+    token_file file = begin_with_token_file();
     ticketing_broker *broker = NULL;
-    assert_int_equal(ticketing_options_set_url(options, url), TICKETING_OK);
-    assert_int_equal(ticketing_broker_new_polled(options, &broker), TICKETING_OK);
-    ticketing_options_free(options);
+    assert_int_equal(ticketing_broker_new_polled(file.options, &broker), TICKETING_OK);
 
-    lseek(fd, 0, SEEK_SET);
-    dprintf(fd, "%.*s\n", (int)(token_end - token), token);
-    close(fd);
+    write_token(&file, file.token);
     char *directory = getcwd(NULL, 0);
     assert_int_equal(chdir("/"), 0);
     ticketing_status status = TICKETING_ERROR_NOT_CONNECTED;
@@ -129,10 +144,44 @@ static void a_polled_broker_rereads_a_relative_token_file_after_chdir(void **sta
 
     assert_int_equal(chdir(directory), 0);
     free(directory);
-    unlink(path);
     ticketing_broker_free(broker);
-    ticketing_test_server_stop(server);
+    end_with_token_file(&file);
     assert_int_equal(status, TICKETING_OK);
+}
+
+static _Atomic enum { DISK_FAST, DISK_SLOW, DISK_BUSY } disk;
+
+/* NOLINTBEGIN(bugprone-reserved-identifier): the linker chooses these names. */
+int __real_stat(const char *path, struct stat *status);
+int __wrap_stat(const char *path, struct stat *status);
+
+/* A slow disk holds up the next look at a file. */
+int __wrap_stat(const char *path, struct stat *status) {
+    if (disk == DISK_SLOW) {
+        disk = DISK_BUSY;
+        poll(NULL, 0, SLOW_DISK_MS);
+        disk = DISK_FAST;
+    }
+    return __real_stat(path, status);
+}
+/* NOLINTEND(bugprone-reserved-identifier) */
+
+/* The program may unload the library next, which would crash that thread. */
+static void freeing_a_broker_waits_for_the_thread_that_rereads_the_token_file(void **state) {
+    (void)state;
+    token_file file = begin_with_token_file();
+    ticketing_broker *broker = NULL;
+    assert_int_equal(ticketing_broker_new_polled(file.options, &broker), TICKETING_OK);
+
+    disk = DISK_SLOW;
+    for (int waited_ms = 0; waited_ms < PATIENCE_MS && disk == DISK_SLOW; waited_ms++) {
+        ticketing_broker_process(broker);
+        poll(NULL, 0, 1);
+    }
+    ticketing_broker_free(broker);
+
+    assert_int_equal(disk, DISK_FAST);
+    end_with_token_file(&file);
 }
 
 static void a_missing_or_failing_program_is_explained(void **state) {
@@ -239,6 +288,7 @@ int main(void) {
         cmocka_unit_test(the_same_program_works_with_one_server_and_with_a_tls_cluster),
         cmocka_unit_test(a_token_file_of_a_url_is_read_for_each_broker),
         cmocka_unit_test(a_polled_broker_rereads_a_relative_token_file_after_chdir),
+        cmocka_unit_test(freeing_a_broker_waits_for_the_thread_that_rereads_the_token_file),
         cmocka_unit_test(a_missing_or_failing_program_is_explained),
         cmocka_unit_test(a_fork_that_stops_its_copy_leaves_the_server_running),
         cmocka_unit_test(the_input_ends_with_a_killed_process_while_its_fork_lives),

@@ -52,6 +52,7 @@ class BlockExitTest < Minitest::Test
         exit
       end
     rescue SystemExit
+      $stderr.flush # `exit!` would drop what is buffered.
       exit!
     end
     assert_empty errors
