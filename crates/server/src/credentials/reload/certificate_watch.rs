@@ -138,23 +138,26 @@ impl CertificateWatch {
 
     /// Logs a notice about the certificate's expiry if one has become due since the last call.
     pub(super) fn announce_end(&mut self, now_unix_seconds: u64) {
+        let Some(notice) = self.take_notice(now_unix_seconds) else { return };
+        if self.certificate.has_ended(now_unix_seconds) {
+            error!(target: log_targets::CREDENTIAL_FILES, "{notice}");
+        } else {
+            warn!(target: log_targets::CREDENTIAL_FILES, "{notice}");
+        }
+    }
+
+    fn take_notice(&mut self, now_unix_seconds: u64) -> Option<String> {
         let notice_count = self.certificate.notice_count(now_unix_seconds);
         if notice_count <= mem::replace(&mut self.notice_count, notice_count) {
-            return;
+            return None;
         }
 
-        let facts = self.describe(now_unix_seconds);
-        if self.certificate.has_ended(now_unix_seconds) {
-            error!(
-                target: log_targets::CREDENTIAL_FILES,
-                "a certificate has expired, so clients and peers may reject it; renew it: {facts}"
-            );
+        let state = if self.certificate.has_ended(now_unix_seconds) {
+            "has expired, so clients and peers may reject it"
         } else {
-            warn!(
-                target: log_targets::CREDENTIAL_FILES,
-                "a certificate expires soon; renew it: {facts}"
-            );
-        }
+            "expires soon"
+        };
+        Some(format!("a certificate {state}; renew it: {}", self.describe(now_unix_seconds)))
     }
 }
 
@@ -307,18 +310,18 @@ mod tests {
         assert!(files.facts(end - 1).faults.is_empty());
         assert!(files.facts(end).faults[0].starts_with("SETTING: the certificate has expired"));
 
-        let log = tempfile::NamedTempFile::new().expect("a file");
-        let logger = tracing_subscriber::fmt().with_writer(log.reopen().expect("ours")).finish();
-        tracing::subscriber::with_default(logger, || {
-            (0..50 * DAY_SECONDS).step_by(3_600).for_each(|now| files.check(Routine, now));
-        });
-
-        let text = fs::read_to_string(log).expect("ours");
+        let hours = (0..50 * DAY_SECONDS).step_by(3_600);
+        let notices =
+            Vec::from_iter(hours.filter_map(|now| files.certificates[0].take_notice(now)));
         let expected = [("soon", 30), ("soon", 7), ("soon", 1), ("has expired", 0)];
-        assert_eq!(text.lines().count(), expected.len(), "{text}");
-        for (line, (words, days)) in text.lines().zip(expected) {
-            assert!(line.contains(words) && line.contains(&format!("days_left={days} ")), "{text}");
+        assert_eq!(notices.len(), expected.len(), "{notices:?}");
+        for (line, (words, days)) in notices.iter().zip(expected) {
+            assert!(line.contains(words) && line.contains(&format!("days_left={days} ")), "{line}");
         }
+
+        files.open("OTHER", &[file.path()], load).expect("read");
+        files.check(Routine, end);
+        assert_eq!(files.certificates[1].take_notice(end), None, "the check has given it");
     }
 
     /// Mounted secrets are replaced in this way.

@@ -14,7 +14,7 @@ use ticketing_auth::PeerTokens;
 
 pub(crate) struct CredentialFiles {
     tokens: TokenWatch,
-    certificates: Vec<CertificateWatch>,
+    pub(super) certificates: Vec<CertificateWatch>,
 }
 
 impl CredentialFiles {
