@@ -14,11 +14,11 @@ use std::fs;
 use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::path::Path;
 
-/// Must be called before the server's first grant. Nodes, servers for tests, and those that use a
-/// default directory themselves leave the records alone.
+/// Must be called before the server's first grant. Nodes and servers for tests leave the records
+/// alone.
 pub(super) fn outdate(settings: &Settings, choice: &StateChoice) {
     let is_for_tests = choice.directory.is_none() && choice.on_missing == OnMissingState::Grant;
-    if is_for_tests || settings.cluster_id.is_some() || choice.origin == Origin::Default {
+    if is_for_tests || settings.cluster_id.is_some() {
         return;
     }
 
@@ -29,7 +29,8 @@ pub(super) fn outdate(settings: &Settings, choice: &StateChoice) {
         if both.iter().any(|it| overlap(*it, own)) { both.to_vec() } else { vec![own] }
     });
     let paths = addresses.filter_map(|address| default_place::state_directory(&address));
-    for path in paths.filter(|path| !StateDir::is_new(path)) {
+    let others = paths.filter(|path| choice.default_directory() != Some(path));
+    for path in others.filter(|path| !StateDir::is_new(path)) {
         // That fails if the directory is in use, not private or unreadable, which stops no start.
         let _ = outdate_record(&path);
     }

@@ -92,12 +92,15 @@ fn a_record_is_not_trusted_after_another_server_has_used_its_port() {
 
 #[test]
 fn the_record_of_a_server_with_both_loopback_addresses_is_outdated_too() {
-    let mut site = site_with_record(false);
-    let record = site.default_place().join(format!("[::1]:{}.state", site.address.port()));
-    fs::rename(site.default_directory(), &record).expect("ours");
-    site.storage = Storage::Plain;
-    site.start(&["--on-missing-state=grant"]).stop();
-    assert!(!record.exists());
+    let with_directory: &[&str] = &["--on-missing-state=grant"];
+    for (storage, arguments) in [(Storage::Plain, with_directory), (Storage::None, &[])] {
+        let mut site = site_with_record(false);
+        let record = site.default_place().join(format!("[::1]:{}.state", site.address.port()));
+        fs::rename(site.default_directory(), &record).expect("ours");
+        site.storage = storage;
+        site.start(arguments).stop();
+        assert!(!record.exists(), "{storage:?}");
+    }
 }
 
 #[test]
