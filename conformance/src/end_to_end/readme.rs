@@ -5,7 +5,7 @@ use crate::clock;
 use crate::documents::page::{self, Kind, Place, Program};
 use crate::driver::registry::Language;
 use crate::failure::{Check, Failure, fail, hex};
-use crate::limits::{DEFAULT_PORT, EXAMPLE_LIMIT};
+use crate::limits::{BUILD_LIMIT, DEFAULT_PORT};
 use crate::mock::tls::Authority;
 use crate::process::cluster::ClusterProcess;
 use crate::process::server::ServerProcess;
@@ -124,7 +124,7 @@ async fn run(
     let client = std::path::absolute(&language.directory)?;
     let client = client.to_string_lossy();
     let variables = [variables, &[("CLIENT", &*client)]].concat();
-    match shell::run(&program.command, directory, &variables, EXAMPLE_LIMIT).await {
+    match shell::run(&program.command, directory, &variables, BUILD_LIMIT).await {
         Ok(ended) if ended.status.success() => Ok(()),
         Ok(ended) => fail("exit status 0", format!("{}: {}", ended.status, ended.said)),
         Err(error) => fail("exit status 0", error),
