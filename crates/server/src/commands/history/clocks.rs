@@ -65,10 +65,9 @@ impl Sightings {
             _ => (time.minus(skew), time.plus(skew)),
         };
 
-        // Of the two earliest lines, at least one is from a node whose clock is right.
-        let bound = votes.get(1).map_or(latest, |(second, _)| second.time);
+        // All earlier lines may be from one node with a slow clock, which has repeated them.
         Some(if is_late {
-            Estimate::Before(bound)
+            Estimate::Before(latest)
         } else {
             Estimate::At { time, earliest, latest }
         })

@@ -134,6 +134,8 @@ fn one_clock_does_not_outvote_two_and_a_disputed_time_is_marked() {
         // Either clock may be wrong, so the times that only one node has logged are in doubt too.
         (&[a, "c20+2#3"], "[-22] 1:20~-22~? 2:20~-24~? [22-]"),
         (&["a24+1#1L", "b28+1#1"], "[-28] 1:<28-? [24-]"),
+        // A node with a slow clock has restarted, and has logged the grant again.
+        (&["a10+1#1 b12+1#1L", "c28+1#1"], "[-28] 1:<28-? [10-]"),
     ] {
         assert_eq!(ask(files, time("21"), 10), expected, "{files:?}");
     }

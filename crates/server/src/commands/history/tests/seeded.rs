@@ -40,10 +40,7 @@ fn node_log(run: u64, events: &[u64], clock: u64, dice: &mut Dice) -> String {
     let lost = lost_start..lost_start + dice.choose(&[0, 0, 5, 1_000]);
 
     let mut log = String::new();
-    let mut written = 0;
-    for (number, event) in (1..).zip(events).filter(|(number, _)| !lost.contains(number)) {
-        let is_late = pause.contains(event);
-        written = written.max(if is_late { pause.end } else { event + dice.below(delay_max) });
+    let mut write = |run: String, number: u64, written: u64, is_late: bool| {
         let object = json!({
             "timestamp": moment(clock + written).to_string(),
             "message": if number % 2 == 0 { "a lock has ended" } else { "a lock was granted" },
@@ -52,10 +49,23 @@ fn node_log(run: u64, events: &[u64], clock: u64, dice: &mut Dice) -> String {
             "how": "released",
             "number": number,
             "late": is_late,
-            "run": run.to_string(),
+            "run": run,
             "target": log_targets::GRANTS,
         });
         writeln!(log, "{object}").expect("a string takes any text");
+    };
+
+    let mut written = 0;
+    let kept = (1..).zip(events).filter(|(number, _)| !lost.contains(number));
+    for (number, event) in kept.clone() {
+        let is_late = pause.contains(event);
+        written = written.max(if is_late { pause.end } else { event + dice.below(delay_max) });
+        write(run.to_string(), number, written, is_late);
+    }
+
+    // After a restart, the node may log the same events again.
+    if dice.below(2) == 0 {
+        kept.for_each(|(number, _)| write(format!("1{run}"), number, written + 1_000, true));
     }
     log
 }
@@ -84,6 +94,13 @@ fn check(seed: u64) {
         Time::MAX,
         LIMIT_DEFAULT,
     );
+
+    for row in timeline::rows(&record) {
+        let Row::Lock(row) = row else { continue };
+        let granted = moment(START_MILLISECONDS + events[2 * row.token as usize - 2]);
+        let latest = row.granted.latest().plus(clocks::LINE_DELAY_MAX);
+        assert!(granted <= latest, "the grant of token {} is dated too early", row.token);
+    }
 
     for _ in 0..QUESTION_COUNT {
         let token = 1 + dice.below(LOCK_COUNT);
