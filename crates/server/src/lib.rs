@@ -23,7 +23,7 @@ mod storage;
 
 pub use clock::unix_milliseconds;
 pub use config::Settings;
-pub use lifecycle::role::End;
+pub use lifecycle::serve::End;
 pub use lifecycle::server::Server;
 pub use network::transport::runtime::runtime;
 pub use os::memory::CountingAllocator;

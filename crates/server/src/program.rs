@@ -5,7 +5,7 @@ use crate::commands::{
     certificates, check, cluster, dev, drain, history, init, locks, release, status, step_down,
 };
 use crate::config::{self, ConfigError, EnvFiles, LogFormat, Reading, Settings};
-use crate::lifecycle::role::End;
+use crate::lifecycle::serve::End;
 use crate::lifecycle::server::Server;
 use crate::lifecycle::start_error::StartError;
 use crate::limits::LOG_FLUSH_TIME_MAX;

@@ -1,7 +1,8 @@
 //! The server's life cycle: binding, accepting connections and shutting down.
 
 use super::engine_settings::random;
-use super::role::{End, Role};
+use super::role::Role;
+use super::serve::End;
 use super::single::report_active;
 use super::start_error::StartError;
 use super::{default_record, survey};

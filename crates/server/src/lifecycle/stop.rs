@@ -1,11 +1,15 @@
 //! Graceful shutdown: sends clients their last replies, and saves the locks for the next start.
 
+use super::durable::DurableDisk;
 use crate::driver::Shared;
+use crate::driver::disk::node::NodeDisk;
 use crate::driver::disk::single::Disk;
 use crate::limits::STOP_READ_TIME_MAX;
 use crate::log_targets;
 use crate::network::transport::linger::Lingering;
+use std::sync::Arc;
 use std::time::Duration;
+use ticketing_engine::cluster::disk::foreign::lease_time_left;
 use tokio::sync::mpsc::Receiver;
 use tokio::time::{self, Instant};
 use tracing::warn;
@@ -25,9 +29,70 @@ impl StopLimits {
     }
 }
 
+/// A server that is shutting down.
+pub(super) struct Stopping {
+    pub(super) limits: StopLimits,
+    pub(super) disk: Option<AnyDisk>,
+    /// Whether this is a single server whose next start may treat all keys as free.
+    pub(super) forgets_locks: bool,
+}
+
+/// The storage to which a stopping server writes its final state, once all sessions have ended.
+pub(super) enum AnyDisk {
+    Single(Disk),
+    Durable(DurableDisk),
+    Node(NodeDisk),
+}
+
+impl Stopping {
+    /// Ends the sessions, and saves the state that the next start needs.
+    pub(super) async fn finish(
+        self,
+        shared: Arc<Shared>,
+        all_ended: Receiver<()>,
+        lingering: &Lingering,
+    ) {
+        let end = |disk| end_sessions(&shared, all_ended, lingering, disk, self.limits);
+        match self.disk {
+            None => {
+                end(None).await;
+                if self.forgets_locks {
+                    report_forgotten_locks(&shared);
+                }
+            }
+            Some(AnyDisk::Single(disk)) => end(Some(disk)).await,
+            Some(AnyDisk::Durable(disk)) => {
+                end(None).await;
+                disk.close(shared).await;
+            }
+            Some(AnyDisk::Node(disk)) => {
+                end(None).await;
+                disk.close().await;
+            }
+        }
+    }
+}
+
+/// Tells the operator how long to keep the server stopped. The sessions must have ended, so that no
+/// lease can be granted or renewed afterwards.
+fn report_forgotten_locks(shared: &Shared) {
+    let (locks, time_left) =
+        shared.read_locks(|table, _, now| (table.grant_count(), lease_time_left(table, now)));
+    if locks > 0 {
+        let seconds = time_left.as_secs_f64().ceil();
+        warn!(
+            target: log_targets::ROLE,
+            locks,
+            "forgetting held locks, because TICKETING_STATE_DIR is not set; wait {seconds} s for \
+             their leases to expire before you start the server again, or a key can have two \
+             holders"
+        );
+    }
+}
+
 /// Ends all sessions once their replies are sent or time runs out, and saves the locks to `disk`,
 /// if given. `all_ended` closes when no session is left.
-pub(super) async fn end_sessions(
+async fn end_sessions(
     shared: &Shared,
     all_ended: Receiver<()>,
     lingering: &Lingering,

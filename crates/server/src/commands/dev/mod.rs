@@ -9,7 +9,7 @@ mod plan;
 
 use crate::commands::output::print_in_background;
 use crate::config::{self, Settings};
-use crate::lifecycle::role::End;
+use crate::lifecycle::serve::End;
 use crate::lifecycle::server::Server;
 use crate::log_targets;
 use crate::os::child::{Inherited, Launcher};

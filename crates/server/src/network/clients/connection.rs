@@ -1,7 +1,8 @@
 //! The task of an authenticated connection. It owns the socket and the unwritten replies; the
 //! engine has the rest of the session's state.
 
-use crate::driver::{Scratch, Shared, with_scratch};
+use crate::driver::Shared;
+use crate::driver::sessions::{Scratch, with_scratch};
 use crate::limits::{READ_SIZE_BYTES_MIN, READS_PER_POLL_MAX, UNWRITTEN_SIZE_BYTES_MAX};
 use crate::network::transport::stream::Transport;
 use crate::os::memory;
