@@ -1,4 +1,4 @@
-//! Runs the program with the echo server only, so that it needs no release build.
+//! Runs the program with the echo server only, so that it needs no release build. It needs two cores.
 
 use std::process::{Command, Output};
 
@@ -9,11 +9,6 @@ fn tool(arguments: &[&str]) -> Output {
 
 #[test]
 fn the_echo_server_is_measured() {
-    if std::thread::available_parallelism().is_ok_and(|cores| cores.get() < 2) {
-        assert!(std::env::var("CI").as_deref() != Ok("true"), "the program needs two cores");
-        println!("skipped: the program needs two cores");
-        return;
-    }
     let folder = tempfile::tempdir().expect("a directory");
     let json = folder.path().join("report.json");
     let json_argument = json.to_str().expect("a UTF-8 path");

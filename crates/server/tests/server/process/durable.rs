@@ -122,7 +122,7 @@ fn a_lock_is_not_counted_as_a_large_write() {
     let server = home.start(DURABLE);
     let mut client = Client::open(server.address());
     client.take(1, "first", 250);
-    let Some(before) = server.written_bytes() else { return };
+    let before = server.written_bytes();
 
     for _ in 0..LOCK_COUNT {
         let token = client.take(2, "k", 250);
@@ -130,7 +130,7 @@ fn a_lock_is_not_counted_as_a_large_write() {
         assert_eq!(client.receive(), Reply::Released { request_id: id(3) });
     }
 
-    let size_bytes = (server.written_bytes().expect("counted") - before) / LOCK_COUNT;
+    let size_bytes = (server.written_bytes() - before) / LOCK_COUNT;
     assert!(size_bytes < LOCK_SIZE_BYTES_MAX, "{size_bytes} bytes for each lock");
 }
 

@@ -205,11 +205,12 @@ impl Server {
         self.process.peak_resident_bytes().expect("it runs")
     }
 
-    /// The bytes that Linux counts as written to disk by the process, which `iotop` shows. `None`
-    /// if the kernel doesn't count them.
-    pub(crate) fn written_bytes(&self) -> Option<u64> {
-        let text = std::fs::read_to_string(format!("/proc/{}/io", self.process.id())).ok()?;
-        text.lines().find_map(|line| line.strip_prefix("write_bytes: ")?.parse().ok())
+    /// The bytes that Linux counts as written to disk by the process, which `iotop` shows.
+    pub(crate) fn written_bytes(&self) -> u64 {
+        let text = std::fs::read_to_string(format!("/proc/{}/io", self.process.id()));
+        let text = text.expect("a kernel with CONFIG_TASK_IO_ACCOUNTING");
+        let count = text.lines().find_map(|line| line.strip_prefix("write_bytes: ")?.parse().ok());
+        count.expect("a count of bytes")
     }
 
     /// The number of threads with this name.
