@@ -59,10 +59,7 @@ jobs:
       - uses: actions/setup-node@v7
         with:
           node-version: "26"
-      - uses: actions/setup-python@v7
-        with:
-          python-version: "3.15"
-      - uses: actions/setup-java@v5
+      - uses: actions/setup-java@v6
         with:
           distribution: temurin
           java-version: "25"
@@ -75,7 +72,7 @@ jobs:
         run: mkdir -p ~/.m2 && ln -s ~/.m2 ~root/.m2
       - run: .ci/hosted/toolchains.sh
       # Only downloads are cached. The checks build in a clean clone, as a user would.
-      - uses: actions/cache@v5
+      - uses: actions/cache@v6
         with:
           path: |
             /usr/local/cargo/registry/cache
