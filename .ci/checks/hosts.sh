@@ -9,4 +9,4 @@ cd "$(dirname "$0")/../.."
 .ci/install/hosts.sh
 [ $# != 0 ] || .ci/lib/readme dist
 PACKAGES="${packages:-$PWD/target/packages}" HOST_TOOLS="${CI_TOOLS:-$PWD/target/ci-tools}/hosts" \
-  node docs/deployment-form/test/hosts/hosts.test.cjs
+  node tests/hosts/hosts.test.cjs

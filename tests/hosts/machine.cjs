@@ -7,7 +7,7 @@ const { mkdtempSync, readFileSync, readdirSync, rmSync, symlinkSync, writeFileSy
 const { tmpdir } = require("node:os");
 const { join } = require("node:path");
 const { createInterface } = require("node:readline");
-const { run } = require("../handbook.cjs");
+const { run } = require("../../docs/deployment-form/test/handbook.cjs");
 
 /** For a boot or a script. Only a test that fails waits so long. */
 const PATIENCE_MILLISECONDS = 1_800_000;

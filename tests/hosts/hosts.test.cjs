@@ -9,7 +9,7 @@ const { Duplex } = require("node:stream");
 const { test } = require("node:test");
 const { setTimeout: sleep } = require("node:timers/promises");
 const tls = require("node:tls");
-const { DOCS, deployment, results } = require("../handbook.cjs");
+const { DOCS, deployment, results } = require("../../docs/deployment-form/test/handbook.cjs");
 const { Machine } = require("./machine.cjs");
 const { Operator } = require("./operator.cjs");
 
