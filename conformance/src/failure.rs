@@ -4,15 +4,18 @@ use std::fmt;
 
 pub(crate) use base16ct::lower::encode_string as hex;
 
+/// What a check expected, and what it saw instead.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Failure {
+pub struct Failure {
     pub(crate) expected: String,
     pub(crate) seen: String,
 }
 
-pub(crate) type Check<T = ()> = Result<T, Failure>;
+/// The result of a check.
+pub type Check<T = ()> = Result<T, Failure>;
 
-pub(crate) fn fail<T>(expected: impl Into<String>, seen: impl Into<String>) -> Check<T> {
+/// Returns a failed check.
+pub fn fail<T>(expected: impl Into<String>, seen: impl Into<String>) -> Check<T> {
     Err(Failure { expected: expected.into(), seen: seen.into() })
 }
 

@@ -20,15 +20,10 @@ pub(crate) fn run(arguments: &Arguments) -> TaskResult {
     if arguments.released {
         options.extend(["--previous".to_owned(), released_server()?]);
     }
-    run_with(&options.iter().map(String::as_str).collect::<Vec<_>>())
-}
-
-/// Runs the conformance tests with the given options.
-pub(crate) fn run_with(options: &[&str]) -> TaskResult {
     let mut command = process::package("ticketing-conformance");
 
     // The command that starts someone's own driver may contain relative paths.
-    if options.contains(&"client") {
+    if options.iter().any(|option| option == "client") {
         command.current_dir(".");
     }
     process::run(command.args(options))

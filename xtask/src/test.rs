@@ -7,13 +7,14 @@ use crate::process::run_cargo;
 
 /// The packages that build, test, measure and pack the product, and the web example.
 /// `ticketing-table-bench` has no tests.
-const TOOLS: [&str; 9] = [
+const TOOLS: [&str; 10] = [
     "--package=axum-sale",
     "--package=protobuf-build",
     "--package=ticketing-benches",
     "--package=ticketing-chaos",
     "--package=ticketing-conformance",
     "--package=ticketing-dist",
+    "--package=ticketing-documents",
     "--package=ticketing-test-models",
     "--package=ticketing-test-servers",
     "--package=xtask",

@@ -43,6 +43,16 @@ impl Plan {
     }
 }
 
+/// Returns the clients to measure, with drivers that have no sanitizer or race detector. A client's
+/// second mode is only measured if it has a Redis lock to be compared with.
+pub(crate) fn plain(mut languages: Vec<Language>) -> Vec<Language> {
+    languages.retain(|it| it.is_first() || Peer::of(&it.name, &it.directory).is_some());
+    for command in languages.iter_mut().flat_map(|it| [&mut it.build, &mut it.run]) {
+        command.insert_str(0, "export PLAIN_DRIVERS=yes; ");
+    }
+    languages
+}
+
 /// Measures one language after the other, so that they do not disturb each other. The drivers must
 /// have been built. Returns whether all worked with steady memory.
 pub(crate) async fn run(

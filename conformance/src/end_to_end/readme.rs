@@ -2,11 +2,11 @@
 //! and TLS. Each example runs as it is written, and finds its server only in the environment.
 
 use crate::clock;
-use crate::documents::page::{self, Kind, Place, Program};
 use crate::driver::registry::Language;
 use crate::failure::{Check, Failure, fail, hex};
 use crate::limits::{BUILD_LIMIT, DEFAULT_PORT};
 use crate::mock::tls::Authority;
+use crate::page::{self, Kind, Place, Program};
 use crate::process::cluster::ClusterProcess;
 use crate::process::server::ServerProcess;
 use crate::process::shell;

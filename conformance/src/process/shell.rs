@@ -61,7 +61,7 @@ async fn all(pipe: Option<impl AsyncRead + Unpin>) -> String {
 }
 
 /// Kills what is left of the process group that a child of that id leads or led.
-pub(crate) async fn kill_group(id: Option<u32>) {
+pub async fn kill_group(id: Option<u32>) {
     let Some(id) = id else { return };
     // It fails when no process is left, which is as good.
     send_signal("KILL", &format!("-{id}")).await;

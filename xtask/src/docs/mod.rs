@@ -6,8 +6,9 @@ mod protocol;
 mod settings;
 mod tables;
 
+use crate::TaskResult;
+use crate::process::run_package;
 use crate::root::repository;
-use crate::{TaskResult, conformance};
 use std::fs;
 
 const PROTOCOL_PAGE: &str = "docs/src/protocol-client.md";
@@ -74,7 +75,7 @@ fn blocks() -> Result<Vec<Block>, String> {
 
 pub(crate) fn run(arguments: &Arguments) -> TaskResult {
     if let Some(page) = &arguments.run {
-        return conformance::run_with(&["documents", page]);
+        return run_package("ticketing-documents", &[page]);
     }
     let blocks = blocks()?;
     for block in &blocks {

@@ -18,6 +18,7 @@ const NORMAL: &[(&str, &[&str])] = &[
     ("client", &["auth", "wire-codec"]),
     ("conformance", &["test-features", "test-servers"]),
     ("dist", &["cli", "server", "test-features"]),
+    ("documents", &["conformance"]),
     ("engine", &["lock-core", "raft-log", "wire-codec"]),
     ("lock-core", &[]),
     ("protobuf-build", &[]),

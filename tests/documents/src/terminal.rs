@@ -1,13 +1,13 @@
 //! A shell that keeps its directory and variables from one command to the next, and can run
 //! commands in the background.
 
-use crate::clock;
-use crate::process::shell::kill_group;
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
 use std::time::Duration;
+use ticketing_conformance::kill_group;
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
 use tokio::process::{Child, ChildStdin, ChildStdout, Command};
+use tokio::time::Instant;
 
 /// Longest run of a command, including compilation.
 const COMMAND_LIMIT: Duration = Duration::from_secs(900);
@@ -89,7 +89,7 @@ impl Terminal {
              </dev/null &\n"
         );
         self.enter(&typed).await?;
-        let start = clock::now();
+        let start = Instant::now();
         loop {
             let has_ended = end.exists();
             let seen = std::fs::read_to_string(&log).unwrap_or_default();
@@ -99,7 +99,7 @@ impl Terminal {
             if has_ended {
                 return Err(format!("it ended after this output: {seen}"));
             }
-            if clock::now() - start > START_LIMIT {
+            if start.elapsed() > START_LIMIT {
                 return Err(format!("its output after {START_LIMIT:?}: {seen}"));
             }
             tokio::time::sleep(LOOK_PAUSE).await;

@@ -10,7 +10,7 @@ use tokio::process::Command;
 /// The ports in the documents, for clients, between nodes and for HTTP.
 const PORTS: [u16; 7] = [5225, 5226, 5227, 6225, 6226, 6227, 9225];
 /// Set when this program already runs in such a namespace.
-const MARK: &str = "CONFORMANCE_IN_NETWORK_NAMESPACE";
+const MARK: &str = "DOCUMENTS_IN_NETWORK_NAMESPACE";
 /// Brings up the loopback interface, then runs the arguments.
 const SWITCH_ON: &str = "ip link set lo up && exec \"$@\"";
 
@@ -29,7 +29,7 @@ pub(super) async fn enter(page: &str, programs: &Path) -> Result<Option<bool>, S
         return free_ports().map(|()| None);
     }
     let program = std::env::current_exe().map_err(|error| format!("this program: {error}"))?;
-    let words = [program.as_os_str(), "documents".as_ref(), page.as_ref()];
+    let words = [program.as_os_str(), page.as_ref()];
     let ended = in_new_network(words).env(MARK, "1").env("PROGRAMS", programs).status().await;
     ended.map(|status| Some(status.success())).map_err(|error| format!("unshare: {error}"))
 }

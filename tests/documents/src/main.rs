@@ -1,18 +1,17 @@
 //! Runs the commands and code blocks of the README and the handbook as a reader would, and compares
-//! their output with what the page shows. Each page gets a new shell.
+//! their output with what the page shows. Each page gets a new shell. The argument is one page, or `all`.
 
 mod network;
 mod output;
-pub(crate) mod page;
 mod terminal;
 
-use crate::clock;
-use crate::failure::{Check, fail};
-use crate::process::program;
-use page::{Command, Kind, Program};
 use std::path::{Path, PathBuf};
+use std::process::ExitCode;
 use tempfile::TempDir;
 use terminal::Terminal;
+use ticketing_conformance::page::{self, Command, Kind, Program};
+use ticketing_conformance::{Check, fail, program};
+use tokio::time::Instant;
 
 /// Its commands run in the checkout. Those of all other pages begin in an empty directory.
 const README: &str = "README.md";
@@ -29,11 +28,19 @@ const VARIABLES: &[&str] = &[
     "USER",
 ];
 
+#[tokio::main(flavor = "current_thread")]
+async fn main() -> ExitCode {
+    let root = Path::new(env!("CARGO_MANIFEST_DIR")).ancestors().nth(2).expect("the repository");
+    match judge(root, std::env::args().nth(1).filter(|page| page != "all").as_ref()).await {
+        Ok(true) => return ExitCode::SUCCESS,
+        Ok(false) => {}
+        Err(message) => eprintln!("error: {message}"),
+    }
+    ExitCode::FAILURE
+}
+
 /// Runs the chosen page, or all pages, and tells whether every block passed.
-///
-/// # Errors
-/// When the programs cannot be built, or the chosen page does not exist.
-pub async fn judge(root: &Path, chosen: Option<&String>) -> Result<bool, String> {
+async fn judge(root: &Path, chosen: Option<&String>) -> Result<bool, String> {
     let mut pages = pages(root)?;
     if let Some(name) = chosen {
         if !pages.contains(name) {
@@ -51,10 +58,10 @@ pub async fn judge(root: &Path, chosen: Option<&String>) -> Result<bool, String>
             continue;
         }
 
-        let start = clock::now();
+        let start = Instant::now();
         let reader = Reader { root, page, programs: &programs };
         let failures = reader.read().await?;
-        let seconds = (clock::now() - start).as_secs_f64();
+        let seconds = start.elapsed().as_secs_f64();
         println!("{page}: {} in {seconds:.1} s", if failures.is_empty() { "ok" } else { "FAIL" });
         failures.iter().for_each(|failure| println!("  {failure}"));
         is_good &= failures.is_empty();

@@ -17,23 +17,25 @@ const CONTINUATION: &str = "    ";
 
 /// A fenced block.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Block {
+pub struct Block {
     /// Number of the line that opens it.
-    pub(crate) line: usize,
+    pub line: usize,
     /// How it is tested.
-    pub(crate) kind: Kind,
+    pub kind: Kind,
 }
 
 /// How a block is tested.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Kind {
+pub enum Kind {
     /// Commands with their output. The last command of a background block runs until the page ends.
+    #[expect(missing_docs, reason = "described above")]
     Console { commands: Vec<Command>, is_background: bool },
     /// A command that the page does not show. It sets up what a reader already has.
     Preparation(String),
     /// A file, and the command that runs it.
     Program(Program),
     /// The test at `path` runs it.
+    #[expect(missing_docs, reason = "described above")]
     TestedBy { path: String, text: String },
     /// It has no mark.
     Unmarked,
@@ -41,29 +43,29 @@ pub(crate) enum Kind {
 
 /// A command, and what the page shows of its output.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Command {
+pub struct Command {
     /// The command line.
-    pub(crate) text: String,
+    pub text: String,
     /// The lines below it.
-    pub(crate) shown: Vec<String>,
+    pub shown: Vec<String>,
 }
 
 /// A block that is saved as a file.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Program {
+pub struct Program {
     /// The server that it talks to.
-    pub(crate) place: Place,
+    pub place: Place,
     /// The file's name.
-    pub(crate) file: String,
+    pub file: String,
     /// The command that runs it.
-    pub(crate) command: String,
+    pub command: String,
     /// Its content.
-    pub(crate) text: String,
+    pub text: String,
 }
 
 /// The server that a program talks to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Place {
+pub enum Place {
     /// A single server without a token.
     Single,
     /// A cluster of three nodes with a token and TLS.
@@ -81,7 +83,7 @@ enum Mark {
 ///
 /// # Errors
 /// Names the line of a mark without a block, or of a block without an end.
-pub(crate) fn parse(page: &str) -> Check<Vec<Block>> {
+pub fn parse(page: &str) -> Check<Vec<Block>> {
     let mut blocks = Vec::new();
     let mut mark = None;
     let mut lines = page.lines().zip(1..);
