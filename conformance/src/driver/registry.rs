@@ -60,10 +60,20 @@ pub(crate) fn parse(text: &str, root: &Path) -> Result<Vec<Language>, String> {
     Ok(languages)
 }
 
-/// The Rust client is in the workspace, all others are in `clients/`. A second client in the same
-/// directory has a name with a dash, such as `python-blocking`.
+/// Returns the client that a driver calls. A name with a dash, such as `python-blocking`, is another
+/// mode of the client before the dash.
+pub(crate) fn client_of(driver: &str) -> &str {
+    driver.split_once('-').map_or(driver, |(client, _)| client)
+}
+
+/// Tells whether `names` contains this driver or its client, which stands for all its modes.
+pub(crate) fn is_among(driver: &str, names: &[&str]) -> bool {
+    names.contains(&driver) || names.contains(&client_of(driver))
+}
+
+/// The Rust client is in the workspace, all others are in `clients/`.
 fn directory(root: &Path, language: &str) -> PathBuf {
-    let folder = language.split_once('-').map_or(language, |(folder, _)| folder);
+    let folder = client_of(language);
     if folder == "rust" { root.to_owned() } else { root.join("clients").join(folder) }
 }
 
@@ -105,6 +115,12 @@ mod tests {
         assert_eq!(languages[1].directory, Path::new("/repo/clients/go"));
         assert_eq!(languages[1].build, "b 2");
         assert_eq!(languages[2].directory, Path::new("/repo/clients/go"));
+    }
+
+    #[test]
+    fn a_client_stands_for_its_modes_but_a_mode_only_for_itself() {
+        assert!(is_among("c-blocking", &["c"]) && is_among("c-blocking", &["c-blocking"]));
+        assert!(!is_among("c", &["c-blocking"]) && !is_among("cpp", &["c"]));
     }
 
     #[test]

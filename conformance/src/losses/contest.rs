@@ -4,6 +4,7 @@ use super::brokers;
 use super::key::{Grant, Key};
 use crate::delay;
 use crate::driver::registry::Language;
+use crate::driver::registry::is_among;
 use crate::driver::{Outcome, Pending};
 use crate::failure::{Check, fail, hex};
 use crate::limits::DELAY_COUNT_MAX;
@@ -54,11 +55,14 @@ impl Contest {
     /// Lets these clients compete for another key.
     pub(super) fn add(&mut self, key: Key, clients: impl Iterator<Item = (String, Broker)>) {
         let key = Arc::new(key);
-        let mut skipped = Vec::from_iter(WITHOUT_BLOCKS.iter().map(ToString::to_string));
+        let mut running_blocks = Vec::new();
         for (client, broker) in clients {
             // A short lease may end during an outage, which rightly fails a block.
-            if key.lease_seconds == LEASE_SECONDS && !skipped.contains(&client) {
-                skipped.push(client.clone());
+            if key.lease_seconds == LEASE_SECONDS
+                && !is_among(&client, WITHOUT_BLOCKS)
+                && !running_blocks.contains(&client)
+            {
+                running_blocks.push(client.clone());
                 let count = Arc::clone(&self.block_count);
                 self.callers.spawn(run_blocks(
                     client.clone(),

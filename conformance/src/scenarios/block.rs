@@ -1,5 +1,6 @@
 //! Group `block`: a block whose lock was lost never ends as a silent success.
 
+use super::messages::documented;
 use crate::clock;
 use crate::driver::Pending;
 use crate::failure::{Check, fail, hex};
@@ -12,8 +13,7 @@ use std::time::Duration;
 
 /// The clients that have no block form.
 pub(crate) const WITHOUT_BLOCKS: &[&str] = &["c", "go"];
-const WITHOUT_DISPOSER: &[&str] =
-    &["c", "cpp", "go", "java", "python", "python-blocking", "ruby", "rust"];
+const WITHOUT_DISPOSER: &[&str] = &["c", "cpp", "go", "java", "python", "ruby", "rust"];
 const TOKEN: u64 = 0xb10c;
 const LOG_POLL: Duration = Duration::from_millis(10);
 
@@ -96,7 +96,7 @@ async fn check(context: TestContext, case: Case) -> Check {
     let mut block = broker.send("block", &format!("key={key} {}", case.options()));
     let outcome = serve(&mut server, &mut block, case.fate).await?;
 
-    let (expected, is_logged) = case.expected(&context.language);
+    let (expected, is_logged) = case.expected(&context.client);
     one_of("the block's outcome", &[expected], &outcome)?;
 
     // The log comes through another pipe than the outcome.
@@ -104,11 +104,12 @@ async fn check(context: TestContext, case: Case) -> Check {
     while context.losses().is_empty() && clock::now() < end {
         tokio::time::sleep(LOG_POLL).await;
     }
-    let words = format!("(fencing token {TOKEN})");
+    let token = format!("(fencing token {TOKEN})");
+    let words = [documented("LeaseEnded")?, vec![&token]].concat();
     let lines = Vec::from_iter(context.losses().into_iter().map(|line| line.text));
     match &lines[..] {
         [] if !is_logged => Ok(()),
-        [line] if is_logged && line.contains(&words) && line.contains("client may have") => Ok(()),
+        [line] if is_logged && words.iter().all(|part| line.contains(part)) => Ok(()),
         _ => fail(format!("{} lines about the loss", u8::from(is_logged)), format!("{lines:?}")),
     }
 }

@@ -1,5 +1,6 @@
 //! Group `handshake`: hello, proof and verdict.
 
+use super::messages::documented;
 use super::{Moment, at_most, timing};
 use crate::clock;
 use crate::failure::{Check, fail, same_bytes};
@@ -189,7 +190,7 @@ async fn refusal_explained(context: TestContext, token: &'static str) -> Check {
     server.pause(0, true);
     for (verb, rest) in [("ready", "timeout_ms=300"), ("acquire", "key=61 wait_ms=1000 lease=30")] {
         let mut call = broker.send(verb, &format!("{rest} explain=yes"));
-        let message = call.explains("Unauthorized", &["refused the token"]).await?;
+        let message = call.explains("Unauthorized", &documented("Unauthorized")?).await?;
         let has_hint = message.contains("colon") && message.contains("ticketing://TOKEN@HOST");
         if has_hint != token.contains(':') || message.contains("s3cr3t") {
             return fail("the colon and the form of a URL if the token has one; no token", message);

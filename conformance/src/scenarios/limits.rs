@@ -1,16 +1,13 @@
 //! Group `limits`: invalid inputs, which are refused before anything is sent, capacity limits, and
 //! the rules of the driver contract.
 
+use super::messages::documented;
 use crate::failure::{Check, Failure, fail, hex};
 use crate::mock::frame::{Identity, Request, answer};
 use crate::mock::server::MockServer;
 use crate::suite::scenario::{Broker, Group, Scenario, TestContext, options_of};
 use crate::suite::warm_up::refuse_withdrawals;
 use crate::vectors::Vectors;
-
-const TIMEOUT_TEXT: &str =
-    "timed out waiting for the lock; ticketing-server locks shows who holds the key";
-const BUSY_TEXT: &str = "the server is at capacity; try again later or raise its limits";
 
 pub(super) fn scenarios(vectors: &Vectors) -> Vec<Scenario> {
     let mut all: Vec<Scenario> = bad_acquires()
@@ -47,11 +44,9 @@ pub(super) fn scenarios(vectors: &Vectors) -> Vec<Scenario> {
     all.push(Scenario::new(Group::Limits, "pending-limit-after-N", cancelled_after_n));
     all.push(Scenario::new(Group::Limits, "pending-limit-frees-releases", releases_apart));
     all.push(Scenario::new(Group::Limits, "pending-limit-names-its-option", pending_explained));
-    for (op, error, text, before_key) in
-        [('T', "Timeout", TIMEOUT_TEXT, ""), ('B', "Busy", BUSY_TEXT, "; it refused the key")]
-    {
+    for (op, error, before_key) in [('T', "Timeout", ""), ('B', "Busy", "; it refused the key")] {
         all.push(Scenario::new(Group::Limits, format!("{error}-names-the-key"), move |context| {
-            names_key(context, op, error, text, before_key)
+            names_key(context, op, error, before_key)
         }));
     }
     all.push(Scenario::new(Group::Limits, "long-lease-names-the-long-hold", lease_explained));
@@ -219,20 +214,16 @@ async fn pending_explained(context: TestContext) -> Check {
     let _waiting = broker.acquire("61", 60_000, 30);
     server.request_of('A').await?;
     let mut call = broker.send("acquire", "key=62 wait_ms=9000 lease=30 explain=yes");
-    call.explains("ClientCapacity", &["or raise its limit with "]).await.map(drop)
+    let text = documented("ClientCapacity")?.concat() + " with ";
+    call.explains("ClientCapacity", &[&text]).await.map(drop)
 }
 
-async fn names_key(
-    context: TestContext,
-    op: char,
-    error: &str,
-    text: &str,
-    before_key: &str,
-) -> Check {
+async fn names_key(context: TestContext, op: char, error: &str, before_key: &str) -> Check {
     const CONTROLS: [char; 4] = ['\u{1b}', '\u{7f}', '\u{9b}', '\u{202e}'];
     /// Their text is fixed. The driver of C++ uses callbacks.
     const WITHOUT_KEY: [&str; 4] = ["go", "rust", "c", "cpp"];
     let (mut server, broker) = context.single().await?;
+    let text = &documented(error)?.concat();
     let with_controls = format!("key=61{}", hex(String::from_iter(CONTROLS).as_bytes()));
     for (verb, keys, end) in [
         ("acquire", "key=61", r#" "a""#),
@@ -243,7 +234,7 @@ async fn names_key(
         let request = server.request().await?;
         server.reply(request.conn, &answer(op, request.id())).await?;
         let named = format!("{text}{before_key}{end}");
-        let expected = if WITHOUT_KEY.contains(&&*context.language) { text } else { &named };
+        let expected = if WITHOUT_KEY.contains(&&*context.client) { text } else { &named };
         let message = call.explains(error, &[expected]).await?;
         if message.contains(CONTROLS) {
             return fail("a message without control characters", format!("{message:?}"));

@@ -18,7 +18,7 @@ const WAIT_MS: u64 = 30_000;
 const CALL_COUNT: usize = 100;
 const NO_LEADER: Answer = |id| answer_byte('E', id, 4);
 /// The calls of these clients block, so that their drivers cannot start them in order.
-const THREAD_PER_CALL: &[&str] = &["go", "python-blocking", "ruby"];
+const THREAD_PER_CALL: &[&str] = &["c-blocking", "go", "java-blocking", "python-blocking", "ruby"];
 
 /// Why an acquire is sent again.
 #[derive(Clone, Copy)]

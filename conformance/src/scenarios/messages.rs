@@ -3,7 +3,8 @@
 
 use super::handshake::refuse_token;
 use crate::failure::{Check, fail};
-use crate::mock::frame::Identity;
+use crate::mock::conn::Cut;
+use crate::mock::frame::{Identity, answer, answer_byte};
 use crate::mock::server::MockServer;
 use crate::suite::scenario::{Broker, Group, Scenario, TestContext};
 use std::time::Duration;
@@ -21,6 +22,19 @@ const WAITS_WITH_UNITS: &[&str] = &["rust", "go", "java", "csharp", "c", "cpp"];
 struct Words {
     says: &'static [&'static str],
     omits: &'static [&'static str],
+}
+
+/// Returns the parts of an error's message that are the same in all clients, from the table in
+/// `clients/BEHAVIOUR.md`.
+pub(super) fn documented(error: &str) -> Check<Vec<&'static str>> {
+    const PAGE: &str = include_str!("../../../clients/BEHAVIOUR.md");
+    let table = PAGE.lines().skip_while(|line| *line != "| error | message |");
+    let start = format!("| `{error}` | ");
+    let mut rows = table.take_while(|line| line.starts_with('|'));
+    match rows.find_map(|row| row.strip_prefix(&start)?.strip_suffix(" |")) {
+        Some(message) => Ok(message.split('…').map(str::trim).collect()),
+        None => fail(format!("a message for {error} in clients/BEHAVIOUR.md"), "none"),
+    }
 }
 
 pub(super) fn scenarios() -> Vec<Scenario> {
@@ -66,6 +80,8 @@ pub(super) fn scenarios() -> Vec<Scenario> {
             let says = &["is a single server; use its address alone, without a fingerprint"];
             other_mode(context, cluster(), single(), Words { says, omits: &["cluster", "TLS"] })
         }),
+        Scenario::new(group, "no-leader", no_leader),
+        Scenario::new(group, "indeterminate", indeterminate),
         Scenario::new(group, "lease-ran-out-without-a-budget", late_grant),
         Scenario::new(group, "wait-in-milliseconds", wait_in_milliseconds).except(WAITS_WITH_UNITS),
     ]
@@ -190,6 +206,31 @@ async fn other_mode(
     }
 }
 
+async fn no_leader(context: TestContext) -> Check {
+    let (mut server, broker) = context.single().await?;
+    let says = documented("NoLeader")?;
+    let mut call = broker.send("acquire", "key=61 wait_ms=1000 lease=30 explain=yes");
+    loop {
+        let request = tokio::select! {
+            request = server.request_of('A') => request?,
+            message = call.explains("NoLeader", &says) => return message.map(drop),
+        };
+        server.reply(request.conn, &answer_byte('E', request.id(), 4)).await?;
+    }
+}
+
+/// The server refuses the withdrawal of a lost acquire.
+async fn indeterminate(context: TestContext) -> Check {
+    let (mut server, broker) = context.single().await?;
+    let mut call = broker.send("acquire", "key=61 wait_ms=5000 lease=30 explain=yes");
+    let acquire = server.request_of('A').await?;
+
+    server.cut(acquire.conn, Cut::Close);
+    let withdrawal = server.withdrawal_of_lost(acquire.conn, acquire.id()).await?;
+    server.reply(withdrawal.conn, &answer('N', withdrawal.id())).await?;
+    call.explains("Indeterminate", &documented("Indeterminate")?).await.map(drop)
+}
+
 /// The grant arrives after its whole lease, as it does for a process that was paused.
 async fn late_grant(context: TestContext) -> Check {
     const DELAY: Duration = Duration::from_millis(1_100);
@@ -200,7 +241,7 @@ async fn late_grant(context: TestContext) -> Check {
     tokio::time::sleep(DELAY).await;
     server.reply_success(&request, 5).await?;
 
-    let says = ["this process could use the lock, as after a pause; retry"];
+    let says = [documented("InsufficientLease")?, vec!["pause; retry"]].concat();
     let message = call.explains("InsufficientLease", &says).await?;
     if message.contains("budget") {
         return fail("a message without a budget", message);

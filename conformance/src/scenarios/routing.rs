@@ -1,8 +1,9 @@
 //! Group `routing`: the number of connections, and the choice of one for each request.
 
 use super::slot_out_of_turn;
+use crate::clock;
 use crate::failure::{Check, fail, same};
-use crate::limits::QUIET_TIME;
+use crate::limits::{QUIET_TIME, STEP_LIMIT};
 use crate::mock::conn::Cut;
 use crate::mock::frame::{Answer, Identity, NO_SLOT, answer, answer_byte, leader};
 use crate::mock::server::MockServer;
@@ -19,6 +20,9 @@ pub(super) fn scenarios() -> Vec<Scenario> {
         }),
         Scenario::new(Group::Routing, "leader-from-M", leader_from_m),
         Scenario::new(Group::Routing, "leader-from-L", leader_from_l),
+        Scenario::new(Group::Routing, "leader-from-L-on-an-idle-connection", idle_l),
+        Scenario::new(Group::Routing, "leader-kept-after-another-refuses", other_refuses),
+        Scenario::new(Group::Routing, "leader-kept-after-another-is-lost", other_lost),
         Scenario::new(Group::Routing, "leader-forgotten-by-L-255", forgotten_by_l),
         Scenario::new(Group::Routing, "leader-forgotten-by-M-255", |context| {
             forgotten_by_refusal(context, |id| answer_byte('M', id, NO_SLOT))
@@ -116,6 +120,48 @@ async fn leader_from_l(context: TestContext) -> Check {
         always(&mut server, &broker, slot.into()).await?;
     }
     Ok(())
+}
+
+async fn idle_l(context: TestContext) -> Check {
+    let (mut server, broker) = context.cluster(3).await?;
+    let request = probe(&mut server, &broker).await?;
+    let (idle, named) = ((request.slot + 1) % 3, slot_out_of_turn(&request));
+    server.reply(server.conn_of(idle)?, &leader(named as u8)).await?;
+
+    // Nothing acknowledges `L`, so the first requests may still go to the old node.
+    let end = clock::now() + STEP_LIMIT;
+    while probe(&mut server, &broker).await?.slot != named && clock::now() < end {
+        server.quiet().await?;
+    }
+    always(&mut server, &broker, named).await
+}
+
+/// Only the leader's own `NotActive` or `NoLeader` makes the client forget it.
+async fn other_refuses(context: TestContext) -> Check {
+    let (mut server, broker) = context.cluster(3).await?;
+    let _call = broker.acquire("61", 20_000, 30);
+    let mut request = server.request_of('A').await?;
+    for code in [3, 4] {
+        let named = slot_out_of_turn(&request);
+        let bytes = [leader(named as u8), answer_byte('E', request.id(), code)].concat();
+        server.reply(request.conn, &bytes).await?;
+        request = server.request_of('A').await?;
+        same("slot of the next attempt", named, request.slot)?;
+    }
+    Ok(())
+}
+
+/// The leader hasn't had a request since it was named, so only its name can lead the client there.
+async fn other_lost(context: TestContext) -> Check {
+    let (mut server, broker) = context.cluster(3).await?;
+    let request = probe(&mut server, &broker).await?;
+    let named = slot_out_of_turn(&request);
+    announce(&mut server, &broker, named as u8).await?;
+
+    server.cut(request.conn, Cut::Close);
+    // The next attempt shows that the client has noticed the loss.
+    let _attempt = server.accept(request.slot).await?;
+    always(&mut server, &broker, named).await
 }
 
 async fn forgotten_by_l(context: TestContext) -> Check {

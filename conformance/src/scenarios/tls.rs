@@ -80,7 +80,7 @@ async fn replay(context: TestContext, case: TlsCase) -> Check {
     let tls = format!("ca:{}", ca.path().display());
     let broker = open(&context, &server, host, case.server_name.as_deref(), &tls).await?;
     let says: &[&str] = if case.id == INCOMPLETE_CHAIN { &[INTERMEDIATE_ADVICE] } else { &[] };
-    judge(server, case.acceptor()?, &broker, case.is_accepted_by(&context.language), says).await
+    judge(server, case.acceptor()?, &broker, case.is_accepted_by(&context.client), says).await
 }
 
 /// The CA file is right by now, but the broker has read it before the server's CA was added.

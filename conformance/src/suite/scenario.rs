@@ -1,5 +1,6 @@
 //! Scenarios. Each tests one behaviour of a client against a mock server.
 
+use crate::driver::registry::client_of;
 use crate::driver::{Driver, LOSS_WARNING, Outcome, Pending, WAIT_WARNING};
 use crate::failure::{Check, fail, hex};
 use crate::limits::SCENARIO_LIMIT;
@@ -23,7 +24,7 @@ pub(crate) struct Scenario {
     pub(crate) run: Run,
     pub(crate) suite: Suite,
     pub(crate) time_max: Duration,
-    /// The clients to which it does not apply.
+    /// The drivers to which it does not apply. A client's name covers all its modes.
     pub(crate) exceptions: &'static [&'static str],
 }
 
@@ -68,8 +69,8 @@ impl Scenario {
 pub(crate) struct TestContext {
     driver: Arc<Driver>,
     authority: Arc<Authority>,
-    /// The client's name in `drivers.txt`.
-    pub(crate) language: Arc<str>,
+    /// The client that the driver calls, without its mode: `c` for `c-blocking` too.
+    pub(crate) client: Arc<str>,
     prefix: Arc<str>,
     next: Arc<AtomicU32>,
     brokers: Arc<Mutex<Vec<String>>>,
@@ -93,7 +94,7 @@ impl TestContext {
         Self {
             driver,
             authority,
-            language: language.into(),
+            client: client_of(language).into(),
             prefix: prefix.into(),
             next: Arc::default(),
             brokers: Arc::default(),
@@ -116,7 +117,7 @@ impl TestContext {
 
     pub(crate) fn with_another_driver(&self) -> Check<Self> {
         let driver = Arc::new(self.driver.another()?);
-        Ok(Self::new(driver, Arc::clone(&self.authority), &self.language, &self.prefix))
+        Ok(Self::new(driver, Arc::clone(&self.authority), &self.client, &self.prefix))
     }
 
     /// Ends the input of a driver that nothing else uses. It must then exit.

@@ -5,6 +5,7 @@ use crate::clock;
 use crate::failure::{Check, hex, same, same_bytes};
 use crate::limits::{QUIET_TIME, RELEASE_WINDOW};
 use crate::mock::frame::{acquire, answer, answer_byte, release_set};
+use crate::scenarios::messages::documented;
 use crate::scenarios::timing;
 use crate::suite::scenario::{Group, Scenario, TestContext, one_of};
 use std::time::Duration;
@@ -96,7 +97,7 @@ async fn refused(context: TestContext) -> Check {
     let (mut hold, first) = Hold::grant(context.single().await?, 3, options).await?;
     hold.server.reply(first.conn, &answer_byte('E', first.id(), 1)).await?;
     hold.confirm_release().await?;
-    hold.call.explains("HoldRefused", &["--long-holds", "TICKETING_LONG_HOLDS"]).await?;
+    hold.call.explains("HoldRefused", &documented("HoldRefused")?).await?;
     hold.has_stopped().await?;
     hold.server.none_closed()
 }

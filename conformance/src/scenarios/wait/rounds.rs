@@ -62,7 +62,7 @@ async fn names_option(context: TestContext) -> Check {
 async fn zero(context: TestContext) -> Check {
     let words = "key=61 wait_ms=60000 lease=30 wait_max_ms=0";
     let mut wait = Wait::start(context.single().await?, words).await?;
-    let seconds = if ZERO_IS_UNSET.contains(&&*context.language) { 60 } else { 0 };
+    let seconds = if ZERO_IS_UNSET.contains(&&*context.client) { 60 } else { 0 };
     remaining_wait(Duration::from_secs(seconds.into()), wait.call.at, &wait.request, seconds)?;
     wait.answer(TIMEOUT).await?;
     wait.call.expect("error Timeout").await?;
