@@ -1,4 +1,5 @@
-//! Runs the program with the echo server only, so that it needs no release build. It needs two cores.
+//! Runs the program with the echo server only, so that it needs no release build.
+//! It needs two cores.
 
 use std::process::{Command, Output};
 

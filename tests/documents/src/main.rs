@@ -1,5 +1,6 @@
 //! Runs the commands and code blocks of the README and the handbook as a reader would, and compares
-//! their output with what the page shows. Each page gets a new shell. The argument is one page, or `all`.
+//! their output with what the page shows. Each page gets a new shell.
+//! The argument is one page, or `all`.
 
 mod network;
 mod output;

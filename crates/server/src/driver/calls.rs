@@ -1,7 +1,7 @@
 //! What operators, the log and the server's own tasks ask of the engine.
 
 use super::Shared;
-use super::engines::either;
+use super::engines::{Engines, either};
 use crate::os::memory;
 use std::time::Duration;
 use ticketing_engine::requests::access::logins::open::OpenSessions;
@@ -100,7 +100,8 @@ impl Shared {
     /// Whether lease lengths are recorded, so that the server knows how long leases granted before
     /// a restart may still run.
     pub(crate) fn records_leases(&self) -> bool {
-        self.lock().engine.records_leases()
+        let Engines::Single(engine) = &self.lock().engine else { return true };
+        engine.records_leases()
     }
 
     /// Does one step of freeing the lock table's unused memory. Returns whether it made progress.
@@ -127,13 +128,20 @@ impl Shared {
     }
 
     pub(crate) fn set_durability(&self, durability: Durability) {
-        self.change(|state, _| state.engine.set_durability(durability));
+        self.change(|state, _| {
+            if let Engines::Single(engine) = &mut state.engine {
+                engine.set_durability(durability);
+            }
+        });
     }
 
     /// Takes the lock table out of a stopped single server, so that it can be saved for the next
     /// run. `None` if a durable server still has log entries to apply.
     pub(crate) fn take_final_state(&self) -> Option<FinalState> {
-        self.change(|state, now| state.engine.take_final_state(now))
+        self.change(|state, now| match &mut state.engine {
+            Engines::Cluster(engine) => engine.take_final_state(now),
+            Engines::Single(engine) => Some(engine.take_final_state(now)),
+        })
     }
 
     pub(crate) fn counters(&self) -> Counters {
@@ -142,13 +150,16 @@ impl Shared {
 
     /// How much longer a single server must wait at startup, usually for old leases to expire.
     pub(crate) fn time_to_active(&self) -> Duration {
-        let state = self.lock();
-        state.engine.time_to_active(self.clock.now())
+        match &self.lock().engine {
+            Engines::Cluster(engine) if !engine.is_single() => Duration::ZERO,
+            engine => either!(engine, |engine| engine.time_to_active(self.clock.now())),
+        }
     }
 
     /// The longest lease, in seconds, that a non-durable single server still grants while writes to
     /// its state directory are failing. `None` otherwise.
     pub(crate) fn lease_limit(&self) -> Option<u8> {
-        self.lock().engine.lease_limit()
+        let Engines::Single(engine) = &self.lock().engine else { return None };
+        engine.lease_limit()
     }
 }

@@ -1,10 +1,7 @@
-//! Wraps the single-server and cluster engines in one enum. Its methods are the calls in which the
-//! two differ, and `either!` makes all others.
+//! The single-server and cluster engines in one enum. `either!` makes the calls that both have.
 
-use std::time::Duration;
 use ticketing_engine::cluster::node::Node;
-use ticketing_engine::requests::{Durability, Engine, FinalState, Persisted};
-use ticketing_lock_core::Instant;
+use ticketing_engine::requests::{Engine, Persisted};
 
 pub(crate) enum Engines {
     /// A node of a cluster, or a durable single server.
@@ -25,15 +22,6 @@ macro_rules! either {
 pub(super) use either;
 
 impl Engines {
-    /// Whether lease lengths are recorded, so that the server knows how long leases granted before
-    /// a restart may still run.
-    pub(crate) fn records_leases(&self) -> bool {
-        match self {
-            Self::Cluster(_) => true,
-            Self::Single(engine) => engine.records_leases(),
-        }
-    }
-
     /// Whether a non-durable single server needs to persist new lease and token limits.
     pub(crate) fn wants_disk(&self) -> bool {
         self.wanted().is_some()
@@ -44,38 +32,6 @@ impl Engines {
         match self {
             Self::Cluster(_) => None,
             Self::Single(engine) => engine.wanted(),
-        }
-    }
-
-    /// How much longer a single server must wait at startup, usually for old leases to expire.
-    pub(crate) fn time_to_active(&self, now: Instant) -> Duration {
-        match self {
-            Self::Cluster(engine) if engine.is_single() => engine.time_to_active(now),
-            Self::Cluster(_) => Duration::ZERO,
-            Self::Single(engine) => engine.time_to_active(now),
-        }
-    }
-
-    pub(crate) fn set_durability(&mut self, durability: Durability) {
-        if let Self::Single(engine) = self {
-            engine.set_durability(durability);
-        }
-    }
-
-    /// The longest lease, in seconds, that a non-durable single server still grants while writes to
-    /// its state directory are failing. `None` otherwise.
-    pub(crate) fn lease_limit(&self) -> Option<u8> {
-        match self {
-            Self::Cluster(_) => None,
-            Self::Single(engine) => engine.lease_limit(),
-        }
-    }
-
-    /// Takes the lock table out of a stopped single server, to be saved for the next run.
-    pub(crate) fn take_final_state(&mut self, now: Instant) -> Option<FinalState> {
-        match self {
-            Self::Cluster(engine) => engine.take_final_state(now),
-            Self::Single(engine) => Some(engine.take_final_state(now)),
         }
     }
 

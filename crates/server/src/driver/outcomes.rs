@@ -223,7 +223,7 @@ pub(crate) async fn log_refusals(shared: Arc<Shared>) {
     let mut logged = Outcome::ALL.map(|_| Logged::default());
     loop {
         tokio::time::sleep(REFUSAL_LOOK_PAUSE).await;
-        shared.update_outcomes();
+        update_outcomes(&shared);
         let now = shared.now();
 
         for (outcome, total) in shared.outcomes.counts() {
@@ -260,30 +260,28 @@ const fn subject(outcome: Outcome) -> &'static str {
     }
 }
 
-impl Shared {
-    /// Copies the engine's counts of refused requests into `outcomes`.
-    pub(crate) fn update_outcomes(&self) {
-        let busy = self.counters().busy;
-        for limit in BusyLimit::ALL {
-            let BusyCount { count, last } = busy.get(limit);
-            let peer = last.and_then(|session| self.peer(session));
-            match waiters_advice(self, limit) {
-                Some(advice) => self.outcomes.set(limit.into(), count, peer, &advice),
-                None => self.outcomes.set(limit.into(), count, peer, &limit),
-            }
+/// Copies the engine's counts of refused requests into `outcomes`.
+pub(crate) fn update_outcomes(shared: &Shared) {
+    let busy = shared.counters().busy;
+    for limit in BusyLimit::ALL {
+        let BusyCount { count, last } = busy.get(limit);
+        let peer = last.and_then(|session| shared.peer(session));
+        match waiters_advice(shared, limit) {
+            Some(advice) => shared.outcomes.set(limit.into(), count, peer, &advice),
+            None => shared.outcomes.set(limit.into(), count, peer, &limit),
         }
+    }
 
-        let ForeignKeys { count, last, key } =
-            either!(&self.lock().engine, |engine| engine.foreign_keys().clone());
-        if let Some((session, rights)) = last {
-            let reason = format!(
-                "application {} may not use the key {}; correct the key, or add a matching prefix \
-                 for the application in TICKETING_RIGHTS_FILE",
-                rights.name(),
-                visible(key)
-            );
-            self.outcomes.set(Outcome::ForeignKey, count, self.peer(session), &reason);
-        }
+    let ForeignKeys { count, last, key } =
+        either!(&shared.lock().engine, |engine| engine.foreign_keys().clone());
+    if let Some((session, rights)) = last {
+        let reason = format!(
+            "application {} may not use the key {}; correct the key, or add a matching prefix \
+             for the application in TICKETING_RIGHTS_FILE",
+            rights.name(),
+            visible(key)
+        );
+        shared.outcomes.set(Outcome::ForeignKey, count, shared.peer(session), &reason);
     }
 }
 

@@ -95,7 +95,8 @@ pub(super) fn cluster_node(
             "running without a state directory, so locks are only kept in memory"
         );
     }
-    let (locks, store, grant_file) = restore(settings, &config, node_settings, now)?;
+    let (locks, store, leaves_file) = restore(settings, &config, node_settings, now)?;
+    let grant_file = leaves_file.then(|| GrantFile::of(settings, &config));
 
     let mut engine = Engine::over(locks, connection_count_max, in_flight_count_max);
     engine.allow_long_holds(settings.long_holds);
@@ -122,13 +123,13 @@ fn bootstrap_until(config: &ClusterConfig, now: Instant) -> Instant {
 }
 
 /// Creates the node, from its state directory if it has one. Also returns that directory's store,
-/// and the file that the node must create at its cluster's first grant.
+/// and whether the node must create a file at its cluster's first grant.
 fn restore(
     settings: &Settings,
     config: &ClusterConfig,
     node_settings: NodeSettings,
     now: Instant,
-) -> Result<(Node, Option<Store<NodeFiles>>, Option<GrantFile>), StartError> {
+) -> Result<(Node, Option<Store<NodeFiles>>, bool), StartError> {
     let names = |path| Names::new(path, &config.fingerprint());
     let path = settings.state_dir.as_deref();
     let files = path.map(|path| NodeFiles::open(names(path))).transpose()?;
@@ -151,8 +152,7 @@ fn restore(
     if plan.assumes_old_leases {
         node.assume_old_leases();
     }
-    let grant_file = plan.leaves_file.then(|| GrantFile::of(settings, config));
-    Ok((node, store, grant_file))
+    Ok((node, store, plan.leaves_file))
 }
 
 fn report(finding: Finding, path: &Path, config: &ClusterConfig) {

@@ -6,7 +6,7 @@ use super::io_threads::IoThreads;
 use crate::clock::unix_milliseconds;
 use crate::credentials::comparison::Differences;
 use crate::credentials::{CredentialFacts, CredentialStatus, Usage};
-use crate::driver::outcomes::Outcome;
+use crate::driver::outcomes::{Outcome, update_outcomes};
 use crate::driver::overloads::Overload;
 use crate::driver::{Shared, describe_no_space};
 use crate::os::{log, memory};
@@ -101,7 +101,7 @@ impl Status {
             faults.push(format!("slot {slot} cannot write its TICKETING_STATE_DIR"));
         }
 
-        shared.update_outcomes();
+        update_outcomes(shared);
         Self {
             unix_milliseconds: unix_milliseconds(),
             start_unix_milliseconds: shared.start_unix_milliseconds,

@@ -43,7 +43,7 @@ fn node_log(run: u64, events: &[u64], clock: u64, dice: &mut Dice) -> String {
     let mut write = |run: String, number: u64, written: u64, is_late: bool| {
         let object = json!({
             "timestamp": moment(clock + written).to_string(),
-            "message": if number % 2 == 0 { "a lock has ended" } else { "a lock was granted" },
+            "message": if number.is_multiple_of(2) { "a lock has ended" } else { "a lock was granted" },
             "key": KEY,
             "token": u64::div_ceil(number, 2),
             "how": "released",
