@@ -52,23 +52,14 @@ impl Stopping {
         all_ended: Receiver<()>,
         lingering: &Lingering,
     ) {
-        let end = |disk| end_sessions(&shared, all_ended, lingering, disk, self.limits);
+        let single = if let Some(AnyDisk::Single(disk)) = &self.disk { Some(disk) } else { None };
+        end_sessions(&shared, all_ended, lingering, single.cloned(), self.limits).await;
+
         match self.disk {
-            None => {
-                end(None).await;
-                if self.forgets_locks {
-                    report_forgotten_locks(&shared);
-                }
-            }
-            Some(AnyDisk::Single(disk)) => end(Some(disk)).await,
-            Some(AnyDisk::Durable(disk)) => {
-                end(None).await;
-                disk.close(shared).await;
-            }
-            Some(AnyDisk::Node(disk)) => {
-                end(None).await;
-                disk.close().await;
-            }
+            None if self.forgets_locks => report_forgotten_locks(&shared),
+            None | Some(AnyDisk::Single(_)) => {}
+            Some(AnyDisk::Durable(disk)) => disk.close(shared).await,
+            Some(AnyDisk::Node(disk)) => disk.close().await,
         }
     }
 }

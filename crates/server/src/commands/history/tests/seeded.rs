@@ -41,9 +41,10 @@ fn node_log(run: u64, events: &[u64], clock: u64, dice: &mut Dice) -> String {
 
     let mut log = String::new();
     let mut write = |run: String, number: u64, written: u64, is_late: bool| {
+        let is_end = number.is_multiple_of(2);
         let object = json!({
             "timestamp": moment(clock + written).to_string(),
-            "message": if number.is_multiple_of(2) { "a lock has ended" } else { "a lock was granted" },
+            "message": if is_end { "a lock has ended" } else { "a lock was granted" },
             "key": KEY,
             "token": u64::div_ceil(number, 2),
             "how": "released",
