@@ -18,6 +18,8 @@ use tokio::sync::{mpsc, oneshot};
 use tokio::task::JoinHandle;
 
 const STOP_POLL: Duration = Duration::from_millis(5);
+/// What a failure has seen if the driver ended before an outcome.
+pub(crate) const ENDED: &str = "the driver ended";
 /// What precedes the key in the warning of a long wait.
 pub(crate) const WAIT_WARNING: &str = "still waiting for \"";
 /// What precedes the key in the line about a lock that was lost under a block.
@@ -207,7 +209,7 @@ impl Pending {
         let expected = format!("an outcome of `{}`", self.command);
         match tokio::time::timeout(limit, &mut self.outcome).await {
             Ok(Ok(outcome)) => Ok(outcome),
-            Ok(Err(_)) => fail(expected, format!("the driver ended{}", self.shared.log_tail())),
+            Ok(Err(_)) => fail(expected, format!("{ENDED}{}", self.shared.log_tail())),
             Err(_) => fail(expected, format!("none within {limit:?}")),
         }
     }
@@ -253,7 +255,7 @@ impl Pending {
             Err(oneshot::error::TryRecvError::Empty) => Ok(()),
             Ok(outcome) => Err(self.mismatch("no outcome yet", &outcome.text)),
             Err(oneshot::error::TryRecvError::Closed) => {
-                Err(self.mismatch("no outcome yet", "the driver ended"))
+                Err(self.mismatch("no outcome yet", ENDED))
             }
         }
     }

@@ -13,11 +13,12 @@ mod server;
 
 use crate::delay;
 use crate::driver::Driver;
-use crate::driver::registry::Language;
+use crate::driver::registry::{Language, is_among};
 use crate::failure::{Check, Failure};
 use crate::mock::tls::Authority;
 use crate::process::cluster::ClusterProcess;
 use crate::process::server::ServerProcess;
+use crate::scenarios::CANNOT_CANCEL;
 use crate::suite::scenario::{Broker, TestContext, options_of};
 use contest::Contest;
 use proxy::Proxy;
@@ -48,7 +49,7 @@ pub(crate) async fn judge(languages: &[Language], rounds: usize, report: impl Fn
     report(format!("durable server killed {rounds} times: {figures}"));
     report(format!("3 nodes replaced {rounds} times: {}", rolling(languages, rounds).await?));
     report(format!("{} connections cut: {}", rounds * CUT_COUNT, cuts(languages, rounds).await?));
-    for language in languages {
+    for language in languages.iter().filter(|language| !is_among(&language.name, CANNOT_CANCEL)) {
         let count = rounds * CANCELLATION_COUNT;
         let figures = cancellations::judge(language, count).await.map_err(|failure| Failure {
             expected: format!("{}: {}", language.name, failure.expected),

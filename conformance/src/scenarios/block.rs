@@ -2,33 +2,61 @@
 
 use super::messages::documented;
 use crate::clock;
-use crate::driver::Pending;
 use crate::failure::{Check, fail, hex};
 use crate::limits::{QUIET_TIME, STEP_LIMIT};
 use crate::mock::conn::Cut;
-use crate::mock::frame::answer;
+use crate::mock::frame::{Request, answer, answer_byte};
 use crate::mock::server::MockServer;
 use crate::suite::scenario::{Group, Scenario, TestContext, one_of};
+use std::pin::pin;
 use std::time::Duration;
 
 /// The clients that have no block form.
 pub(crate) const WITHOUT_BLOCKS: &[&str] = &["c", "go"];
 const WITHOUT_DISPOSER: &[&str] = &["c", "cpp", "go", "java", "python", "ruby", "rust"];
-const TOKEN: u64 = 0xb10c;
+const TOKEN: u64 = 45_324;
+/// A little longer than the lease of [`Fate::SlowRelease`].
+const SLOW_RELEASE_TIME: Duration = Duration::from_millis(3_200);
 const LOG_POLL: Duration = Duration::from_millis(10);
+
+/// The words with which `LeaseEnded` names each cause.
+const CAUSES: [(&str, Fate, &[&str]); 4] = [
+    ("overrun", Fate::Overrun, &["the lease of 1 s ended", "key; ask for a longer lease"]),
+    ("hold-overrun", Fate::HoldOverrun, &["the long hold of 4 s ended", "key; raise "]),
+    (
+        "lost-hold",
+        Fate::LostHold,
+        &[
+            "the long hold ended",
+            "key; a renewal failed or an operator freed it, so look for the key",
+        ],
+    ),
+    (
+        "forced-release",
+        Fate::Freed("N"),
+        &[
+            "\"a\" (fencing token 45324)",
+            "key; an operator freed it or the server lost it in a restart",
+        ],
+    ),
+];
 
 /// What happens to the lock while the block runs.
 #[derive(Clone, Copy, PartialEq)]
 enum Fate {
-    Kept,
-    /// The first release is lost with its connection, so the `N` of the second proves nothing.
-    RepeatedRelease,
+    /// The lease lasts, and the attempts of the release get these answers, of which the last one
+    /// repeats. `E` is `NotActive`, `x` cuts the connection, and `-` is no answer.
+    Kept(&'static str),
+    /// Likewise, but the answers prove that an operator has freed the key.
+    Freed(&'static str),
+    /// The release begins in time, but is refused until the lease has ended, and then gets `N`.
+    SlowRelease,
     /// The work outlasts the lease, although the server still has the lock at the release.
     Overrun,
+    /// The work outlasts `hold_max`.
+    HoldOverrun,
     /// A renewal is answered with `N`.
     LostHold,
-    /// Only the release shows that an operator has freed the key.
-    ForcedRelease,
 }
 
 #[derive(Clone, Copy)]
@@ -41,11 +69,19 @@ struct Case {
 pub(super) fn scenarios() -> Vec<Scenario> {
     let mut all = Vec::new();
     for (name, fate) in [
-        ("kept", Fate::Kept),
-        ("repeated-release", Fate::RepeatedRelease),
+        ("kept", Fate::Kept("R")),
+        ("refused-release", Fate::Kept("ER")),
+        ("repeated-release", Fate::Kept("xN")),
+        ("repeated-and-refused-release", Fate::Kept("xEN")),
+        ("interrupted-release", Fate::Kept("IN")),
+        ("interrupted-and-refused-release", Fate::Kept("IEN")),
+        ("unanswered-release", Fate::Kept("-N")),
+        ("slow-release", Fate::SlowRelease),
         ("overrun", Fate::Overrun),
+        ("hold-overrun", Fate::HoldOverrun),
         ("lost-hold", Fate::LostHold),
-        ("forced-release", Fate::ForcedRelease),
+        ("forced-release", Fate::Freed("N")),
+        ("forced-and-refused-release", Fate::Freed("EN")),
     ] {
         for (form, is_disposer) in [("", false), ("-in-disposer", true)] {
             for (error, has_own_error) in [("", false), ("-with-own-error", true)] {
@@ -60,15 +96,22 @@ pub(super) fn scenarios() -> Vec<Scenario> {
             }
         }
     }
+    for (name, fate, details) in CAUSES {
+        let run = move |context| explained(context, fate, details);
+        let scenario = Scenario::new(Group::Block, format!("message-of-{name}"), run);
+        all.push(scenario.except(WITHOUT_BLOCKS).except(&["cpp"]));
+    }
     all
 }
 
 impl Case {
     fn options(self) -> String {
         let times = match self.fate {
+            Fate::Kept(_) | Fate::Freed(_) => "lease=30 work_ms=1",
+            Fate::SlowRelease => "lease=3 work_ms=1",
             Fate::Overrun => "lease=1 work_ms=1300",
+            Fate::HoldOverrun => "lease=3 hold_max=4 work_ms=4300",
             Fate::LostHold => "lease=3 hold_max=3600 work_ms=2000",
-            Fate::Kept | Fate::RepeatedRelease | Fate::ForcedRelease => "lease=30 work_ms=1",
         };
         let form = if self.is_disposer { " form=dispose" } else { "" };
         let error = if self.has_own_error { " fail=yes" } else { "" };
@@ -79,9 +122,7 @@ impl Case {
     fn expected(self, language: &str) -> (&'static str, bool) {
         let unnoticed = if self.has_own_error { "failed" } else { "ok" };
         match (language, self.fate) {
-            (_, Fate::Kept | Fate::RepeatedRelease) | ("cpp", Fate::ForcedRelease) => {
-                (unnoticed, false)
-            }
+            (_, Fate::Kept(_) | Fate::SlowRelease) | ("cpp", Fate::Freed(_)) => (unnoticed, false),
             ("csharp", _) if self.is_disposer => (unnoticed, true),
             _ if !self.has_own_error => ("error LeaseEnded", false),
             _ if self.is_disposer || language == "java" => ("failed attached", false),
@@ -94,7 +135,7 @@ async fn check(context: TestContext, case: Case) -> Check {
     let (mut server, broker) = context.single().await?;
     let key = hex(context.own_key().as_bytes());
     let mut block = broker.send("block", &format!("key={key} {}", case.options()));
-    let outcome = serve(&mut server, &mut block, case.fate).await?;
+    let outcome = serve(&mut server, block.outcome(), case.fate).await?.text;
 
     let (expected, is_logged) = case.expected(&context.client);
     one_of("the block's outcome", &[expected], &outcome)?;
@@ -114,25 +155,57 @@ async fn check(context: TestContext, case: Case) -> Check {
     }
 }
 
-/// Answers the block's requests, and returns its outcome.
-async fn serve(server: &mut MockServer, block: &mut Pending, fate: Fate) -> Check<String> {
+async fn explained(context: TestContext, fate: Fate, details: &[&str]) -> Check {
+    let mut says = documented("LeaseEnded")?;
+    // Rust has the fixed text.
+    if &*context.client != "rust" {
+        says.extend(details);
+    }
+
+    let (mut server, broker) = context.single().await?;
+    let options = Case { fate, is_disposer: false, has_own_error: false }.options();
+    let mut block = broker.send("block", &format!("key=61 {options} explain=yes"));
+    serve(&mut server, block.explains("LeaseEnded", &says), fate).await.map(drop)
+}
+
+/// Answers the block's requests until it has ended and has sent its release.
+async fn serve<T>(
+    server: &mut MockServer,
+    block: impl Future<Output = Check<T>>,
+    fate: Fate,
+) -> Check<T> {
     server.probe_answer = Some('R');
-    let mut earlier = Vec::new();
+    let (mut block, mut outcome) = (pin!(block), None);
+    let mut earlier: Vec<Request> = Vec::new();
     loop {
+        let count = |op| earlier.iter().filter(|request| request.op() == op).count();
+        if let Some(outcome) = outcome.take_if(|_| count('R') > 0) {
+            return Ok(outcome);
+        }
         let request = tokio::select! {
             request = server.request() => request?,
-            outcome = block.outcome() => return Ok(outcome?.text),
+            ended = &mut block, if outcome.is_none() => {
+                outcome = Some(ended?);
+                continue;
+            }
         };
 
-        let is_first = !earlier.contains(&request.op());
-        earlier.push(request.op());
-        match (request.op(), fate) {
-            ('R', Fate::RepeatedRelease) if is_first => server.cut(request.conn, Cut::Close),
-            ('A', _) | (_, Fate::Kept | Fate::Overrun) => {
-                server.reply_success(&request, TOKEN).await?;
+        let reply = match (request.op(), fate) {
+            ('R', Fate::Kept(answers) | Fate::Freed(answers)) => {
+                answers.chars().take(count('R') + 1).last()
             }
-            ('G', _) if is_first => server.reply_success(&request, TOKEN).await?,
-            _ => server.reply(request.conn, &answer('N', request.id())).await?,
+            ('R', Fate::SlowRelease) if request.at < earlier[0].at + SLOW_RELEASE_TIME => Some('E'),
+            ('R', Fate::SlowRelease | Fate::LostHold) => Some('N'),
+            ('G', Fate::LostHold) if count('G') > 0 => Some('N'),
+            _ => None,
+        };
+        match reply {
+            None => server.reply_success(&request, TOKEN).await?,
+            Some('-') => {}
+            Some('x') => server.cut(request.conn, Cut::Close),
+            Some('E') => server.reply(request.conn, &answer_byte('E', request.id(), 3)).await?,
+            Some(op) => server.reply(request.conn, &answer(op, request.id())).await?,
         }
+        earlier.push(request);
     }
 }

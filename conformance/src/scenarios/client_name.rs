@@ -5,7 +5,7 @@ use crate::clock;
 use crate::failure::{Check, fail, hex, same};
 use crate::limits::{ANSWER_GRACE, QUIET_TIME, STEP_LIMIT, SUSPICION};
 use crate::mock::conn::Cut;
-use crate::mock::frame::{Answer, Identity, NAME_REQUEST_ID, answer, answer_byte, leader};
+use crate::mock::frame::{Answer, Identity, NAME_REQUEST_ID, answer, answer_byte, granted, leader};
 use crate::mock::server::MockServer;
 use crate::suite::scenario::{Broker, Group, Scenario, TestContext};
 use crate::suite::warm_up::{probe, warm_up};
@@ -36,7 +36,15 @@ pub(super) fn scenarios(vectors: &Vectors) -> Vec<Scenario> {
             each_connection(context, Identity::cluster(3))
         }),
         Scenario::new(group, "before-a-queued-call", before_queued_call),
-        Scenario::new(group, "answer-of-the-wrong-kind", wrong_kind),
+        Scenario::new(group, "answer-of-the-wrong-kind", |context| {
+            invalid(context, |id| answer('T', id))
+        }),
+        Scenario::new(group, "answer-is-a-grant", |context| {
+            invalid(context, |id| granted('A', id, 7))
+        }),
+        Scenario::new(group, "answered-twice", |context| {
+            invalid(context, |id| answer('R', id).repeat(2))
+        }),
         Scenario::new(group, "no-answer-delays-nothing", delays_nothing),
         Scenario::new(group, "no-answer-closes-nothing", closes_nothing),
     ];
@@ -160,9 +168,9 @@ async fn ignored(context: TestContext, reply: Answer) -> Check {
     server.none_closed()
 }
 
-async fn wrong_kind(context: TestContext) -> Check {
+async fn invalid(context: TestContext, reply: Answer) -> Check {
     let (mut server, _broker) = unanswered(&context).await?;
-    server.reply(0, &answer('T', NAME_REQUEST_ID)).await?;
+    server.reply(0, &reply(NAME_REQUEST_ID)).await?;
     server.closed(0).await
 }
 

@@ -22,6 +22,7 @@ pub(super) fn scenarios() -> Vec<Scenario> {
             calls_under_way(context, 'N')
         }),
         Scenario::new(Group::Close, "calls-under-way-never-answered", never_answered),
+        Scenario::new(Group::Close, "grant-while-closing", grant_while_closing),
         Scenario::new(Group::Close, "lost-call", lost_call),
         Scenario::new(Group::Close, "queued-calls", queued_calls),
         Scenario::new(Group::Close, "waits-for-release", waits_for_release),
@@ -58,6 +59,7 @@ async fn idle(context: TestContext) -> Check {
     broker.close().expect("ok").await?;
     broker.acquire("61", 1_000, 30).expect("error Closed").await?;
     broker.acquire_set("61,62", 0, 30).expect("error Closed").await?;
+    broker.send("ready", "timeout_ms=1000").expect("error Closed").await?;
     broker.release(&held).expect("error Closed").await.map(drop)
 }
 
@@ -130,6 +132,26 @@ async fn never_answered(context: TestContext) -> Check {
     ended(&mut server).await
 }
 
+/// The grant overtakes the withdrawal, so closing waits for its release too.
+async fn grant_while_closing(context: TestContext) -> Check {
+    let (mut server, broker) = context.single().await?;
+    let mut call = broker.acquire("61", 20_000, 30);
+    let acquire = server.request_of('A').await?;
+    let mut close = broker.close();
+    let withdrawal = server.withdrawal(acquire.conn, acquire.id()).await?;
+    call.expect("error Indeterminate").await?;
+
+    server.reply_success(&acquire, TOKEN).await?;
+    let release = server.request_of('R').await?;
+    same("token of the release", TOKEN, release.token())?;
+    server.reply_success(&withdrawal, TOKEN).await?;
+    server.quiet().await?;
+    close.still_open()?;
+
+    server.reply_success(&release, TOKEN).await?;
+    close.expect("ok").await.map(drop)
+}
+
 /// Closing ends a call whose request was lost, and waits for its withdrawal.
 async fn lost_call(context: TestContext) -> Check {
     let (mut server, broker) = context.single().await?;
@@ -152,10 +174,12 @@ async fn queued_calls(context: TestContext) -> Check {
     let broker = context.open_on(&server, "").await?;
     let mut key = broker.acquire("61", 20_000, 30);
     let mut set = broker.acquire_set("62,63", 20_000, 30);
+    let mut ready = broker.send("ready", "timeout_ms=60000");
     broker.send("ready", "timeout_ms=200").expect("error NotConnected").await?;
     let mut close = broker.close();
     key.expect("error Closed").await?;
     set.expect("error Closed").await?;
+    timing("the end of `ready`", Duration::ZERO, close.at, ready.expect("error Closed").await?.at)?;
     close.expect("ok").await.map(drop)
 }
 

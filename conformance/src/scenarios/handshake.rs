@@ -33,7 +33,7 @@ pub(super) fn scenarios(vectors: &Vectors) -> Vec<Scenario> {
         scenario("refused-token-without-colon", |context| {
             refusal_explained(context, "s3cr3t-0123456789")
         })
-        .except(&["rust", "c", "cpp"]),
+        .except(&["rust", "cpp"]),
         scenario("verdict-with-first-frame", verdict_with_first_frame),
         scenario("silence-ends-after-10s", silence),
         scenario("end-before-verdict", end_before_verdict),

@@ -154,8 +154,10 @@ async fn ca_path(context: TestContext, input: Input) -> Check {
         .unwrap_or_else(|_| fail("error InvalidInput", format!("no outcome within {limit:?}")))?;
     at_most("a refusal", REFUSAL_LIMIT, begun, clock::now())?;
     let growth = context.usage()?.peak_bytes.saturating_sub(before);
-    if growth > REFUSAL_SIZE_BYTES_MAX {
-        return fail(format!("at most {REFUSAL_SIZE_BYTES_MAX} more bytes"), growth.to_string());
+    // Go's race detector multiplies the size of every buffer.
+    let growth_max = REFUSAL_SIZE_BYTES_MAX * if &*context.client == "go" { 2 } else { 1 };
+    if growth > growth_max {
+        return fail(format!("at most {growth_max} more bytes"), growth.to_string());
     }
     Ok(())
 }
@@ -178,7 +180,7 @@ async fn missing_ca_path(context: &TestContext, input: &Input) -> Check {
 
 /// A message may show a key, but not its control characters.
 async fn key_in_messages(context: TestContext) -> Check {
-    const CONTROLS: [char; 4] = ['\u{1b}', '\u{7f}', '\u{9b}', '\u{202e}'];
+    const CONTROLS: [char; 6] = ['\u{1b}', '\u{7f}', '\u{85}', '\u{9b}', '\u{202e}', '\u{2066}'];
     let (mut server, broker) = context.single().await?;
     let key = String::from_iter(CONTROLS);
     let acquire = |key: &str| {
@@ -186,14 +188,14 @@ async fn key_in_messages(context: TestContext) -> Check {
         broker.send("acquire", &rest)
     };
     let mut messages = Vec::new();
-    for invalid in [key.repeat(20), format!("{key} {key}")] {
+    for invalid in [key.repeat(20), format!("{key} {key}"), format!("{key}\n{key}")] {
         messages.push(acquire(&invalid).explains("InvalidInput", &[]).await?);
     }
     let mut call = acquire(&key);
     let request = server.request_of('A').await?;
     server.reply(request.conn, &answer_byte('E', request.id(), 1)).await?;
     messages.push(call.explains("Rejected 1", &[]).await?);
-    let raw = messages.iter().find(|message| message.contains(CONTROLS));
+    let raw = messages.iter().find(|message| message.contains(CONTROLS) || message.contains('\n'));
     same("a message with control characters", "None", &format!("{raw:?}"))
 }
 

@@ -62,6 +62,8 @@ fn bad_acquires() -> Vec<(&'static str, &'static str, String)> {
         ("key-129-bytes", "acquire", key(&[b'k'; 129])),
         // 65 characters, 129 bytes.
         ("key-129-bytes-of-utf-8", "acquire", key(("é".repeat(64) + "a").as_bytes())),
+        ("key-overlong-in-4-bytes", "acquire", key(b"\xf0\x80\x80\xaf")),
+        ("key-with-lead-byte-f5", "acquire", key(b"\xf5\x80\x80\x80")),
         ("lease-256", "acquire", times("wait_ms=1000 lease=256")),
         ("lease-257", "acquire", times("wait_ms=1000 lease=257")),
         ("wait-255001ms", "acquire", times("wait_ms=255001 lease=30")),

@@ -38,6 +38,7 @@ pub(super) fn scenarios() -> Vec<Scenario> {
         Scenario::new(Group::Line, "no-note-with-wait-0", wait_zero),
         Scenario::new(Group::Line, "new-call-is-a-new-place", new_call),
         Scenario::new(Group::Line, "R-to-note-is-no-withdrawal", no_withdrawal),
+        Scenario::new(Group::Line, "M-to-note-names-no-leader", no_leader_from_hint),
         Scenario::new(Group::Line, "calls-in-order", |context| in_order(context, true))
             .except(THREAD_PER_CALL),
         Scenario::new(Group::Line, "queued-calls-in-order", |context| in_order(context, false))
@@ -229,6 +230,17 @@ async fn ignored(context: TestContext, reply: Option<Answer>) -> Check {
     server.none_closed()?;
     server.reply_success(&second, TOKEN).await?;
     call.granted(TOKEN).await.map(drop)
+}
+
+async fn no_leader_from_hint(context: TestContext) -> Check {
+    let (mut server, broker) = context.cluster(3).await?;
+    server.hint_answer = Some(|id| answer_byte('M', id, 2));
+    let mut call = broker.acquire("61", WAIT_MS, 30);
+    let first = server.request_of('A').await?;
+    let second = again(&mut server, &first, Cause::Refused(|id| answer_byte('M', id, 1))).await?;
+    server.reply(second.conn, &answer('T', second.id())).await?;
+    call.expect("error Timeout").await?;
+    same("slot of the next request", 1, probe(&mut server, &broker).await?.slot)
 }
 
 /// Starts a client that has only one connection, so that refused requests return to it.

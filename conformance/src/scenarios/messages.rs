@@ -12,8 +12,9 @@ use std::time::Duration;
 const TOKEN: &str = "a token that no message shows";
 /// The wait of the calls that fail.
 const WAIT: Duration = Duration::from_secs(1);
-/// The clients whose `Unauthorized` is a fixed text.
-const FIXED_TEXTS: &[&str] = &["rust", "go", "c", "cpp"];
+/// The clients whose `Unauthorized` is a fixed text. C has the details in
+/// `ticketing_broker_failure`.
+const FIXED_TEXTS: &[&str] = &["rust", "go", "cpp"];
 /// The clients whose wait is not a bare number of seconds.
 const WAITS_WITH_UNITS: &[&str] = &["rust", "go", "java", "csharp", "c", "cpp"];
 
@@ -34,6 +35,15 @@ pub(super) fn documented(error: &str) -> Check<Vec<&'static str>> {
     match rows.find_map(|row| row.strip_prefix(&start)?.strip_suffix(" |")) {
         Some(message) => Ok(message.split('…').map(str::trim).collect()),
         None => fail(format!("a message for {error} in clients/BEHAVIOUR.md"), "none"),
+    }
+}
+
+/// Returns the words of a client's runtime for a closed port.
+pub(super) fn refusal_of(client: &str) -> &'static str {
+    match client {
+        "javascript" => "ECONNREFUSED",
+        "python" => "[Errno ",
+        _ => "refused",
     }
 }
 
@@ -58,7 +68,7 @@ pub(super) fn scenarios() -> Vec<Scenario> {
         refusal(
             "wrong-token-for-a-single-server",
             single().with_token(TOKEN.as_bytes()),
-            &["refused the token"],
+            &["refused the token; check that it is this server's client token"],
             &["none was given", "cluster", "fingerprint"],
         )
         .except(FIXED_TEXTS),
@@ -68,6 +78,21 @@ pub(super) fn scenarios() -> Vec<Scenario> {
             &["refused the token", "fingerprint"],
             &[],
         ),
+        refusal(
+            "no-token-names-the-complete-URL",
+            cluster(),
+            &["use the cluster's complete URL"],
+            &[],
+        )
+        .except(FIXED_TEXTS),
+        refusal(
+            "wrong-token-names-both-causes",
+            cluster().with_token(TOKEN.as_bytes()),
+            &["or has a different fingerprint; check both"],
+            &["none was given"],
+        )
+        .except(FIXED_TEXTS),
+        Scenario::new(group, "closed-port", closed_port),
         Scenario::new(group, "silent-port", silent_port),
         Scenario::new(group, "port-that-closes-at-once", closing_port),
         Scenario::new(group, "proxy-that-closes-after-a-wait", waiting_proxy),
@@ -82,7 +107,17 @@ pub(super) fn scenarios() -> Vec<Scenario> {
         }),
         Scenario::new(group, "no-leader", no_leader),
         Scenario::new(group, "indeterminate", indeterminate),
-        Scenario::new(group, "lease-ran-out-without-a-budget", late_grant),
+        Scenario::new(group, "release-unconfirmed", release_unconfirmed).except(&["cpp"]),
+        Scenario::new(group, "lease-ran-out-without-a-budget", |context| late_grant(context, "")),
+        Scenario::new(group, "lease-ran-out-with-a-budget", |context| {
+            late_grant(context, "budget_ms=500")
+        }),
+        Scenario::new(group, "hold-ran-out-without-a-budget", |context| {
+            late_grant(context, "hold_max=60")
+        }),
+        Scenario::new(group, "hold-ran-out-with-a-budget", |context| {
+            late_grant(context, "hold_max=60 budget_ms=500")
+        }),
         Scenario::new(group, "wait-in-milliseconds", wait_in_milliseconds).except(WAITS_WITH_UNITS),
     ]
 }
@@ -116,6 +151,16 @@ async fn refused(context: TestContext, identity: Identity, words: Words) -> Chec
 
     refuse_token(&mut server.accept(0).await?, &server).await?;
     fails_with(&broker, "Unauthorized", words).await.map(drop)
+}
+
+async fn closed_port(context: TestContext) -> Check {
+    let mut server = MockServer::listen(Identity::single()).await?;
+    server.refuse(0);
+    let broker = context.open_on(&server, "").await?;
+
+    let says = [&server.addresses(), refusal_of(&context.client)];
+    let mut call = broker.send("acquire", "key=61 wait_ms=1000 lease=30 explain=yes");
+    call.explains("NotConnected", &says).await.map(drop)
 }
 
 /// The other side accepts connections, and waits for the client's first byte.
@@ -231,19 +276,40 @@ async fn indeterminate(context: TestContext) -> Check {
     call.explains("Indeterminate", &documented("Indeterminate")?).await.map(drop)
 }
 
+async fn release_unconfirmed(context: TestContext) -> Check {
+    let (mut server, broker) = context.single().await?;
+    let held = broker.hold(&mut server, "61", 5).await?;
+    let mut release = context.send("release", &format!("ticket={} explain=yes", held.tag));
+    release.explains("ReleaseUnconfirmed", &documented("ReleaseUnconfirmed")?).await.map(drop)
+}
+
 /// The grant arrives after its whole lease, as it does for a process that was paused.
-async fn late_grant(context: TestContext) -> Check {
+async fn late_grant(context: TestContext, options: &str) -> Check {
     const DELAY: Duration = Duration::from_millis(1_100);
     let (mut server, broker) = context.single().await?;
-    let mut call = broker.send("acquire", "key=61 wait_ms=5000 lease=1 explain=yes");
+    let mut call =
+        broker.send("acquire", &format!("key=61 wait_ms=5000 lease=1 explain=yes {options}"));
     let request = server.request_of('A').await?;
 
     tokio::time::sleep(DELAY).await;
     server.reply_success(&request, 5).await?;
+    let is_hold = options.contains("hold_max");
+    if is_hold {
+        let renewal = server.request_of('G').await?;
+        server.reply(renewal.conn, &answer('N', renewal.id())).await?;
+    }
 
-    let says = [documented("InsufficientLease")?, vec!["pause; retry"]].concat();
+    let mut says = documented("InsufficientLease")?;
+    if matches!((&*context.client, is_hold), ("rust" | "c", _) | ("go", true)) {
+        // These have the fixed text.
+        says.push("pause; retry");
+    } else if options.contains("budget") {
+        says = vec!["too little lease left and is being released; ask for a longer lease"];
+    } else {
+        says.extend(["the lease ran out before", "pause; retry"]);
+    }
     let message = call.explains("InsufficientLease", &says).await?;
-    if message.contains("budget") {
+    if message.contains("budget") && !options.contains("budget") {
         return fail("a message without a budget", message);
     }
     Ok(())

@@ -38,6 +38,30 @@ use crate::suite::scenario::Scenario;
 use crate::vectors::Vectors;
 use std::time::{Duration, Instant};
 
+/// The drivers whose calls can't be cancelled.
+pub(crate) const CANNOT_CANCEL: &[&str] = &["c-blocking"];
+/// How the ids of the scenarios that cancel a call begin. Some only do so to get a withdrawal
+/// answered.
+const CANCELLING: &[&str] = &[
+    "hold/G-proves-time",
+    "hold/N-proves-time",
+    "hold/first-cancelled",
+    "lease/from-later-",
+    "lease/no-probe-without-need",
+    "lease/not-from-later-",
+    "limits/pending-limit-after-N",
+    "limits/pending-limit-frees-cancelled",
+    "line/N-to-note-proves-no-time",
+    "line/R-to-note-proves-no-time",
+    "outage/withdrawal-after-cancel",
+    "silence/after-N-to-withdrawal",
+    "silence/after-withdrawal",
+    "silence/stale-L-after-N",
+    "wait/cancel",
+    "withdraw/cancelled-",
+    "withdraw/granted-",
+];
+
 /// Returns all scenarios, in the order of the report's groups.
 pub(crate) fn all(vectors: &Vectors) -> Vec<Scenario> {
     [
@@ -74,6 +98,10 @@ pub(crate) fn all(vectors: &Vectors) -> Vec<Scenario> {
     ]
     .into_iter()
     .flatten()
+    .map(|scenario| {
+        let cancels = CANCELLING.iter().any(|start| scenario.id.starts_with(start));
+        if cancels { scenario.except(CANNOT_CANCEL) } else { scenario }
+    })
     .collect()
 }
 

@@ -31,7 +31,10 @@ pub(super) fn scenarios() -> Vec<Scenario> {
         Scenario::new(Group::Outage, "withdrawal-after-Indeterminate", |context| {
             withdrawn(context, false)
         }),
-        Scenario::new(Group::Outage, "close-does-not-wait", close),
+        Scenario::new(Group::Outage, "close-does-not-wait", |context| close(context, false)),
+        Scenario::new(Group::Outage, "close-does-not-wait-for-a-withdrawal", |context| {
+            close(context, true)
+        }),
         Scenario::new(Group::Outage, "no-event-and-no-limit", unnoticed),
         Scenario::new(Group::Outage, "at-most-16384", count_max).long(SCENARIO_LIMIT),
         Scenario::new(Group::Outage, "at-most-600s", time_max)
@@ -163,10 +166,19 @@ async fn withdrawn(context: TestContext, is_cancelled: bool) -> Check {
 }
 
 /// `close()` does not wait for an attempt that has no answer.
-async fn close(context: TestContext) -> Check {
+async fn close(context: TestContext, is_withdrawal: bool) -> Check {
     let (mut server, broker) = context.single().await?;
-    let held = broker.hold(&mut server, "61", TOKEN).await?;
-    unconfirmed(&mut server, &broker, &held).await?;
+    if is_withdrawal {
+        let mut call = broker.acquire("61", 0, 30);
+        let acquire = server.request_of('A').await?;
+        server.cut(acquire.conn, Cut::Close);
+        outlast(&mut server).await?;
+        call.expect("error Indeterminate").await?;
+    } else {
+        let held = broker.hold(&mut server, "61", TOKEN).await?;
+        unconfirmed(&mut server, &broker, &held).await?;
+    }
+
     let mut close = broker.close();
     let outcome = close.expect("ok").await?;
     timing("close", Duration::ZERO, close.at, outcome.at)

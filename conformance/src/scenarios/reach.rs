@@ -1,5 +1,6 @@
 //! Group `reach`: cluster addresses in any order, and errors that name their cause.
 
+use super::messages::{documented, refusal_of};
 use super::{routing, timing};
 use crate::clock;
 use crate::driver::Pending;
@@ -37,6 +38,9 @@ pub(super) fn scenarios() -> Vec<Scenario> {
         Scenario::new(group, "leader-of-unknown-address", |context| {
             leader_unreachable(context, &[1, 2, 0], false)
         }),
+        Scenario::new(group, "leader-of-two-unknown-addresses", two_unreached),
+        Scenario::new(group, "leader-without-hello", silent_leader),
+        Scenario::new(group, "leader-whose-address-claims-another-slot", wrong_claim),
         Scenario::new(group, "reachable-leader-that-refuses", leader_refuses),
         Scenario::new(group, "connection-limit", |context| server_full(context, false, false)),
         Scenario::new(group, "connection-limit-tls", |context| server_full(context, true, false)),
@@ -173,7 +177,7 @@ async fn leader_unreachable(context: TestContext, slots: &[usize], had_hello: bo
     let broker = context.open_on(&server, "").await?;
     server.connected(if had_hello { 3 } else { 2 }).await?;
     warm_up(&mut server, &broker).await?;
-    let (slot, address) = (slots[2], format!("127.0.0.1:{}", server.port(2)));
+    let (slot, address) = (slots[2], address(&server, 2));
     if had_hello {
         // An acquire on this connection would be lost if the client has not seen the cut yet.
         let conn = server.conn_of(slot)?;
@@ -185,21 +189,68 @@ async fn leader_unreachable(context: TestContext, slots: &[usize], had_hello: bo
         true => format!("the leader (slot {slot}) at {address} cannot be reached: "),
         false => format!("the leader (slot {slot})"),
     };
+    let reason = if had_hello || slot == 2 { refusal_of(&context.client) } else { "" };
     let call = broker.send("acquire", EXPLAINED);
-    redirect(&mut server, call, slot as u8, ("NotConnected", &[&leader, &address])).await
+    redirect(&mut server, call, slot as u8, ("NotConnected", &[&leader, &address, reason])).await
+}
+
+fn address(server: &MockServer, position: usize) -> String {
+    format!("127.0.0.1:{}", server.port(position))
+}
+
+/// The leader, slot 0, may be at either of the addresses that were never reached.
+async fn two_unreached(context: TestContext) -> Check {
+    let mut server = cluster(&[2, 0, 1]).await?;
+    server.refuse(1);
+    server.refuse(2);
+    let broker = context.open_on(&server, "").await?;
+    server.connected(1).await?;
+    broker.ready().await?;
+
+    let parts = ["the leader (slot 0)", &address(&server, 1), &address(&server, 2)];
+    redirect(&mut server, broker.send("acquire", EXPLAINED), 0, ("NotConnected", &parts)).await
+}
+
+/// Starts a cluster whose second address sends no hello yet, and a broker that uses the others.
+async fn without_second(context: &TestContext, slots: &[usize]) -> Check<(MockServer, Broker)> {
+    let mut server = cluster(slots).await?;
+    server.pause(1, true);
+    let broker = context.open_on(&server, "").await?;
+    server.connected(2).await?;
+    warm_up(&mut server, &broker).await?;
+    Ok((server, broker))
+}
+
+async fn silent_leader(context: TestContext) -> Check {
+    let (mut server, broker) = without_second(&context, &[0, 1, 2]).await?;
+    let leader = format!("the leader (slot 1) at {} cannot be reached: ", address(&server, 1));
+    let parts = [&leader, "accepted the connection but sent nothing"];
+    redirect(&mut server, broker.send("acquire", EXPLAINED), 1, ("NotConnected", &parts)).await
+}
+
+/// The reason names both addresses that answer as slot 0.
+async fn wrong_claim(context: TestContext) -> Check {
+    let (mut server, broker) = without_second(&context, &[0, 0, 2]).await?;
+    server.pause(1, false);
+    let parts = ["the leader (slot 1)", &address(&server, 0), &address(&server, 1), "slot 0"];
+
+    // A call that ends in the middle of a handshake may name another cause.
+    let mut check = Ok(());
+    for _ in 0..3 {
+        let call = broker.send("acquire", EXPLAINED);
+        check = redirect(&mut server, call, 1, ("NotConnected", &parts)).await;
+        if check.is_ok() {
+            break;
+        }
+    }
+    check
 }
 
 /// If the named node can be reached, the cluster is the cause.
 async fn leader_refuses(context: TestContext) -> Check {
     let (mut server, broker) = context.cluster(3).await?;
     let call = broker.send("acquire", EXPLAINED);
-    redirect(
-        &mut server,
-        call,
-        1,
-        ("NoLeader", &["no server grants locks now", "ticketing-server status"]),
-    )
-    .await
+    redirect(&mut server, call, 1, ("NoLeader", &documented("NoLeader")?)).await
 }
 
 fn tls_option(context: &TestContext) -> String {

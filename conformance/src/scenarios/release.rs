@@ -8,7 +8,7 @@ use crate::limits::{EARLINESS_MAX, LATENESS_MAX, QUIET_TIME, RELEASE_ATTEMPT, RE
 use crate::mock::frame::{Request, answer, answer_byte};
 use crate::mock::server::MockServer;
 use crate::suite::scenario::{Broker, Group, Scenario, TestContext, one_of};
-use std::collections::HashSet;
+use std::collections::HashMap;
 use std::time::Duration;
 
 const TOKEN: u64 = 0xabcd;
@@ -25,6 +25,7 @@ pub(super) fn scenarios() -> Vec<Scenario> {
         Scenario::new(Group::Release, "not-held-after-lost-attempt", after_lost_attempt),
         Scenario::new(Group::Release, "rejected-is-not-repeated", rejected),
         Scenario::new(Group::Release, "twice", twice),
+        Scenario::new(Group::Release, "twice-at-once", twice_at_once),
         Scenario::new(Group::Release, "many-at-once", many),
         Scenario::new(Group::Release, "thousands-at-once", thousands),
         Scenario::new(Group::Release, "again-after-no-answer", again_after_no_answer),
@@ -189,6 +190,21 @@ async fn twice(context: TestContext) -> Check {
     one_of("second release", &["released", "not-held", "error BadCommand"], &outcome.text)
 }
 
+/// The second call sends nothing, and waits for the result of the first.
+async fn twice_at_once(context: TestContext) -> Check {
+    let (mut server, broker) = context.single().await?;
+    let held = broker.hold(&mut server, "61", TOKEN).await?;
+    let mut first = broker.release(&held);
+    let request = server.request_of('R').await?;
+    let mut second = broker.release(&held);
+    server.quiet().await?;
+    second.still_open()?;
+
+    server.reply_success(&request, TOKEN).await?;
+    first.expect("released").await?;
+    second.expect("released").await.map(drop)
+}
+
 /// Releases are pipelined.
 async fn many(context: TestContext) -> Check {
     const COUNT: u64 = 40;
@@ -217,17 +233,19 @@ async fn many(context: TestContext) -> Check {
     Ok(())
 }
 
-/// Releases are never refused for lack of room.
+/// Releases are never refused for lack of room. None is answered until all have arrived.
 async fn thousands(context: TestContext) -> Check {
     const COUNT: usize = 3_000;
-    let (mut server, broker) = context.single().await?;
+    let (mut server, broker) = context.lively("").await?;
     let held = broker.hold_many(&mut server, COUNT).await?;
     let dropped: Vec<_> = held.iter().map(|call| broker.drop_ticket(call)).collect();
-    let mut tokens = HashSet::new();
-    while tokens.len() < COUNT {
+    let mut requests = HashMap::new();
+    while requests.len() < COUNT {
         let request = server.request_of('R').await?;
-        tokens.insert(request.token());
-        server.reply_success(&request, 0).await?;
+        requests.insert(request.token(), request);
+    }
+    for request in requests.values() {
+        server.reply_success(request, 0).await?;
     }
     for mut dropped in dropped {
         dropped.expect("ok").await?;

@@ -36,9 +36,15 @@ pub(super) fn scenarios() -> Vec<Scenario> {
         Scenario::new(group, "idle-connections-stay", idle),
         Scenario::new(group, "any-byte-ends-a-suspicion", any_byte),
         Scenario::new(group, "slow-answer-after-other-bytes", slow_answer),
-        Scenario::new(group, "byte-after-a-probe", |context| after_probe(context, b"R".into())),
+        Scenario::new(group, "byte-after-a-probe", |context| {
+            after_probe(context, b"R".into(), Duration::ZERO)
+        }),
+        Scenario::new(group, "byte-during-a-suspicion", |context| {
+            after_probe(context, b"R".into(), SILENCE + SUSPICION / 3)
+        }),
+        Scenario::new(group, "after-N-to-probe", after_refused_probe),
         Scenario::new(group, "byte-after-a-probe-is-L", |context| {
-            after_probe(context, leader(NO_SLOT))
+            after_probe(context, leader(NO_SLOT), Duration::ZERO)
         }),
         Scenario::new(group, "client-was-stopped", |context| context.alone(stopped)),
         Scenario::new(group, "client-was-stopped-for-7s", |context| context.alone(stopped_long)),
@@ -128,6 +134,19 @@ async fn after_withdrawal(context: TestContext) -> Check {
     let second = server.withdrawal_of_lost(acquire.conn, acquire.id()).await?;
     let sent = Moment { earliest: call.at, latest: first.at };
     timing("the withdrawal over another connection", CLOSED_AFTER, sent, second.at)
+}
+
+/// `N` has ended the probes, so only the release can find the silence. The waiter moves on too.
+async fn after_refused_probe(context: TestContext) -> Check {
+    let (mut server, broker) = context.single().await?;
+    server.probe_answer = Some('N');
+    let _call = broker.acquire("62", 30_000, 30);
+    let acquire = server.request_of('A').await?;
+    first_probe(&mut server).await?;
+
+    second_attempt(&mut server, &broker).await?;
+    let again = server.sent_again(acquire.conn, acquire.id()).await?;
+    same("the waiter is sent again", true, again.key() == acquire.key())
 }
 
 /// Returns the next request of a connection that is opened from now on. The others get no answer,
@@ -229,8 +248,9 @@ async fn slow_answer(context: TestContext) -> Check {
     server.none_closed()
 }
 
-/// The path dies after bytes that do not answer the probe. The silence counts from them.
-async fn after_probe(context: TestContext, bytes: Vec<u8>) -> Check {
+/// The path dies after bytes that do not answer the probe. They come `delay` after the probe was
+/// due, and the silence counts from them.
+async fn after_probe(context: TestContext, bytes: Vec<u8>, delay: Duration) -> Check {
     loop {
         let (mut server, broker) = context.cluster(3).await?;
         server.probes.clear();
@@ -239,8 +259,11 @@ async fn after_probe(context: TestContext, bytes: Vec<u8>) -> Check {
         while server.probes.is_empty() {
             server.quiet().await?;
         }
+        let probed = call.at + PROBE_PAUSE;
+        tokio::time::sleep_until((probed + delay).into()).await;
+
         let earliest = clock::now();
-        if in_time(&mut server, acquire.conn, &bytes, call.at + PROBE_PAUSE + SILENCE).await? {
+        if in_time(&mut server, acquire.conn, &bytes, probed + CLOSED_AFTER).await? {
             let sent = Moment { earliest, latest: clock::now() };
             let withdrawal = server.withdrawal_of_lost(acquire.conn, acquire.id()).await?;
             return timing("the withdrawal after the last byte", CLOSED_AFTER, sent, withdrawal.at);

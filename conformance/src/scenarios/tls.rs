@@ -24,8 +24,6 @@ const HANDSHAKE_RECORD: u8 = 0x16;
 const UNUSED_CONNECTION_COUNT_MAX: usize = 4;
 const UNKNOWN_CA: &str = "is from a CA that this client doesn't trust";
 const INTERMEDIATE_ADVICE: &str = "check that the server sends any intermediate certificate";
-/// The case of the table in which the server doesn't send its intermediate certificate.
-const INCOMPLETE_CHAIN: &str = "chain-incomplete";
 
 pub(super) fn scenarios(vectors: &Vectors) -> Vec<Scenario> {
     let mut all = Vec::new();
@@ -79,7 +77,13 @@ async fn replay(context: TestContext, case: TlsCase) -> Check {
     let host = case.host.as_deref().unwrap_or("127.0.0.1");
     let tls = format!("ca:{}", ca.path().display());
     let broker = open(&context, &server, host, case.server_name.as_deref(), &tls).await?;
-    let says: &[&str] = if case.id == INCOMPLETE_CHAIN { &[INTERMEDIATE_ADVICE] } else { &[] };
+    let says: &[&str] = match &*case.id {
+        "chain-incomplete" => &[INTERMEDIATE_ADVICE],
+        "authority-expired" | "authority-expired-intermediate" => {
+            &["; restart this program after changing its CA file"]
+        }
+        _ => &[],
+    };
     judge(server, case.acceptor()?, &broker, case.is_accepted_by(&context.client), says).await
 }
 

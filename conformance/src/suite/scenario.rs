@@ -25,7 +25,7 @@ pub(crate) struct Scenario {
     pub(crate) suite: Suite,
     pub(crate) time_max: Duration,
     /// The drivers to which it does not apply. A client's name covers all its modes.
-    pub(crate) exceptions: &'static [&'static str],
+    pub(crate) exceptions: Vec<&'static str>,
 }
 
 /// The scenarios of one run.
@@ -48,7 +48,7 @@ impl Scenario {
     {
         let run: Run = Arc::new(move |context| Box::pin(run(context)));
         let (suite, time_max) = (Suite::Usual, SCENARIO_LIMIT);
-        Self { id: format!("{group}/{name}"), group, run, suite, time_max, exceptions: &[] }
+        Self { id: format!("{group}/{name}"), group, run, suite, time_max, exceptions: Vec::new() }
     }
 
     pub(crate) fn long(self, time_max: Duration) -> Self {
@@ -59,8 +59,9 @@ impl Scenario {
         Self { suite: Suite::Isolated, ..self }
     }
 
-    pub(crate) fn except(self, exceptions: &'static [&'static str]) -> Self {
-        Self { exceptions, ..self }
+    pub(crate) fn except(mut self, drivers: &[&'static str]) -> Self {
+        self.exceptions.extend(drivers);
+        self
     }
 }
 
@@ -105,14 +106,19 @@ impl TestContext {
         &self.authority
     }
 
-    /// Runs a scenario with a driver process of its own, which is then killed.
+    /// Runs a scenario with a driver process of its own, which is then killed. It must still be
+    /// running by then, because a sanitizer reports a fault by ending the process.
     pub(crate) async fn alone<F>(self, run: impl FnOnce(Self) -> F) -> Check
     where
         F: Future<Output = Check>,
     {
         let context = self.with_another_driver()?;
         let check = run(context.clone()).await;
-        check.and(context.signal("KILL").await)
+
+        // A scenario that has failed may have left the driver stopped.
+        context.signal("CONT").await?;
+        let ping = context.send("ping", "").expect("error BadCommand").await;
+        ping.and(check).and(context.signal("KILL").await)
     }
 
     pub(crate) fn with_another_driver(&self) -> Check<Self> {

@@ -367,6 +367,7 @@ impl Driver {
         let terms = options.terms()?;
         let work_time = Duration::from_millis(options.number("work_ms")?);
         let fails = options.is_yes("fail")?;
+        let is_explained = options.is_yes("explain")?;
         options.finish()?;
 
         // `None` is the work's own error.
@@ -378,7 +379,8 @@ impl Driver {
         tokio::spawn(async move {
             match async { broker.acquire(&key, terms).await?.hold_while(work).await }.await {
                 Ok(()) => print(&tag, "ok"),
-                Err(error) => print(&tag, &error.as_ref().map_or("failed".into(), name)),
+                Err(None) => print(&tag, "failed"),
+                Err(Some(error)) => print(&tag, &explained(&error, is_explained)),
             }
         });
         Ok(())
@@ -406,6 +408,7 @@ impl Driver {
 
     fn release(&self, tag: &str, mut options: Options<'_>) -> Result<(), Refusal> {
         let held = self.held(&mut options)?;
+        let is_explained = options.is_yes("explain")?;
         options.finish()?;
         let tag = tag.to_owned();
         tokio::spawn(async move {
@@ -416,7 +419,7 @@ impl Driver {
             match outcome {
                 Ok(ReleaseOutcome::Released) => print(&tag, "released"),
                 Ok(ReleaseOutcome::NotHeld) => print(&tag, "not-held"),
-                Err(error) => print(&tag, &name(&error)),
+                Err(error) => print(&tag, &explained(&error, is_explained)),
             }
         });
         Ok(())

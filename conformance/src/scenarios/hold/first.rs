@@ -51,8 +51,8 @@ async fn plain(context: TestContext) -> Check {
 async fn invalid(context: TestContext, bound: u32) -> Check {
     let (mut server, broker) = context.single().await?;
     for (verb, keys) in [("acquire", "key=61"), ("acquire-set", "keys=61,62")] {
-        let words = format!("{keys} wait_ms=5000 lease=30 hold_max={bound}");
-        broker.send(verb, &words).expect("error InvalidInput").await?;
+        let words = format!("{keys} wait_ms=5000 lease=30 hold_max={bound} explain=yes");
+        broker.send(verb, &words).explains("InvalidInput", &[]).await?;
     }
     server.quiet().await
 }

@@ -43,8 +43,9 @@ pub(super) fn scenarios() -> Vec<Scenario> {
     warning.map(|scenario| scenario.except(PRINT_NOTHING)).into_iter().chain(silent).collect()
 }
 
+/// The key ends with ESC, which a warning must escape.
 fn long_call(context: &TestContext) -> String {
-    format!("key={} wait_ms=0 lease=30 wait_max_ms=604800000", hex(context.own_key().as_bytes()))
+    format!("key={}1b wait_ms=0 lease=30 wait_max_ms=604800000", hex(context.own_key().as_bytes()))
 }
 
 /// Gives every request the same answer for this long.
@@ -78,6 +79,7 @@ async fn warning(
             return fail(format!("a warning with `{part}`"), &warning.text);
         }
     }
+    same("a control character in the warning", false, warning.text.contains('\u{1b}'))?;
     let begun = Moment { earliest: begun, latest: begun + TOKEN_CHECK_PERIOD };
     timing("the warning", WARNING_DELAY, begun, warning.at)?;
     Ok(warning.clone())
