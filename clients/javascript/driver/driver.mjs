@@ -177,7 +177,7 @@ const known = {
   "acquire-set": ["broker", "keys", "wait_ms", "wait_max_ms", "lease", "budget_ms", "hold_max", "explain"],
   block: ["broker", "key", "wait_ms", "lease", "work_ms", "hold_max", "fail", "form", "explain"],
   cancel: ["target"],
-  release: ["ticket"],
+  release: ["ticket", "explain"],
   "lease-end": ["ticket"],
   remaining: ["ticket"],
   events: ["broker"],
