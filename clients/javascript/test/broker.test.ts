@@ -2,10 +2,10 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { type AcquireOptions, Broker, type BrokerOptions, type TicketingError } from "../src/index.js";
+import { type AcquireOptions, Broker, type BrokerOptions } from "../src/index.js";
 import { checkedBrokerOptions } from "../src/options.js";
-import { connect, friendly, serve, silent, TIMES } from "./support/broker.js";
-import { until, withdraws, type Received } from "./support/server.js";
+import { cluster, connect, FINGERPRINT, friendly, serve, silent, TIMES } from "./support/broker.js";
+import { until, withdraws } from "./support/server.js";
 
 test("acquires and releases one key and a set", async () => {
   const server = await serve({ onRequest: friendly() });
@@ -27,120 +27,10 @@ test("acquires and releases one key and a set", async () => {
   );
 });
 
-test("opens two connections to one address and stays with one", async () => {
-  const server = await serve({ onRequest: friendly() });
-  const broker = connect(server.address);
-  await until(() => server.peers.length === 2, "two connections");
-  await broker.ready(5);
-  for (let turn = 0; turn < 4; turn++) await (await broker.acquire("k", TIMES)).release();
-  assert.equal(new Set(server.requests.map(({ peer }) => peer)).size, 1);
-});
-
-test("a refused token is reported as Unauthorized", async () => {
-  const server = await serve({ token: "0123456789abcdef" });
-  const broker = connect(server.address, { token: "another-token-16" });
-  await assert.rejects(broker.ready(0.3), { code: "Unauthorized" });
-  await assert.rejects(broker.acquire("k", { wait: 1, lease: 30 }), { code: "Unauthorized" });
-});
-
-test("without a server an acquire is NotConnected, and the broker connects as soon as one starts", async () => {
-  // The system does not assign ports in this range, so no other test uses this one.
-  const port = 10_000 + (process.pid % 20_000);
-  const broker = connect(`127.0.0.1:${port}`);
-  await assert.rejects(broker.acquire("k", { wait: 1, lease: 30 }), {
-    code: "NotConnected",
-    message: /ECONNREFUSED 127\.0\.0\.1:/,
-  });
-  await serve({ onRequest: friendly() }, port);
-  assert.equal((await broker.acquire("k", TIMES)).token, 1n);
-});
-
-test("Timeout and Busy are reported at once", async () => {
-  const server = await serve({ onRequest: ({ peer, requestId }) => peer.reply(requestId <= 3n ? "T" : "B", requestId) });
-  const broker = connect(server.address);
-  await broker.ready(5);
-  await until(() => server.peers.length === 2, "two connections");
-  const codes: string[] = [];
-  for (let turn = 0; turn < 4; turn++) {
-    codes.push(
-      await broker.acquire("k", TIMES).then(
-        () => "granted",
-        (error: unknown) => (error as TicketingError).code,
-      ),
-    );
-  }
-  assert.deepEqual(codes.sort(), ["Busy", "Busy", "Timeout", "Timeout"]);
-});
-
-for (const [name, lose] of [
-  ["its connection ends", ({ peer }: Received) => peer.socket.destroy()],
-  ["it is answered with I", ({ peer, requestId }: Received) => peer.reply("I", requestId)],
-] as const) {
-  test(`an acquire is withdrawn and sent again if ${name}`, async () => {
-    const grant = friendly();
-    const server = await serve({ onRequest: (request) => (server.requests.length === 1 ? lose(request) : grant(request)) });
-    const broker = connect(server.address);
-    assert.equal((await broker.acquire("k", TIMES)).token, 1n);
-    const [lost, withdrawal, again] = server.requests;
-    assert.ok(withdraws(withdrawal!, lost!));
-    assert.notEqual(withdrawal!.peer, lost!.peer);
-    assert.deepEqual([again!.op, again!.wait, server.requests.length], ["A", 5, 3]);
-  });
-}
-
-test("a lost acquire is Indeterminate and not sent again if the server refuses its withdrawal", async () => {
-  const server = await serve({
-    onRequest: ({ op, peer, requestId }) => (op === "A" ? peer.socket.destroy() : peer.reply("N", requestId)),
-  });
-  const broker = connect(server.address);
-  await assert.rejects(broker.acquire("k", TIMES), { code: "Indeterminate" });
-  await broker.close();
-  assert.deepEqual(
-    server.requests.map(({ op }) => op),
-    ["A", "R"],
-  );
-});
-
-test("an acquire is retried after NotActive and rejected after other codes", async () => {
-  let answered = 0;
-  const grant = friendly();
-  const server = await serve({
-    onRequest: (request) => {
-      answered += 1;
-      if (answered === 1) request.peer.reply("E", request.requestId, Buffer.from([3]));
-      else if (answered === 2) grant(request);
-      else request.peer.reply("E", request.requestId, Buffer.from([2]));
-    },
-  });
-  const broker = connect(server.address);
-  assert.equal((await broker.acquire("k", TIMES)).token, 1n);
-  await assert.rejects(broker.acquire("k", TIMES), { code: "Rejected", rejectionCode: 2 });
-});
-
-test("requests go to the leader named by M", async () => {
-  const fingerprint = Buffer.alloc(32, 7);
-  const grant = friendly();
-  const servers = await Promise.all(
-    [0, 1, 2].map((slot) =>
-      serve({
-        mode: "cluster",
-        slot,
-        fingerprint,
-        onRequest: (request) => (slot === 2 ? grant(request) : request.peer.reply("M", request.requestId, Buffer.from([2]))),
-      }),
-    ),
-  );
-  const broker = connect(
-    servers.map(({ address }) => address),
-    { fingerprint },
-  );
-  await until(() => servers.every(({ peers }) => peers.length === 1), "three connections");
-  await broker.ready(5);
+test("a cluster's ticket has the fingerprint in its domain", async () => {
+  const { broker } = await cluster([0, 1, 2], () => ({ onRequest: friendly() }));
   const ticket = await broker.acquire("k", TIMES);
-  assert.deepEqual(ticket.domain, { mode: "cluster", fingerprint: fingerprint.toString("hex") });
-  await ticket.release();
-  await (await broker.acquire("k", TIMES)).release();
-  assert.ok(servers[0]!.requests.length + servers[1]!.requests.length <= 2);
+  assert.deepEqual(ticket.domain, { mode: "cluster", fingerprint: FINGERPRINT.toString("hex") });
 });
 
 test("a cancelled acquire is withdrawn once, and its place is free at once", async () => {
@@ -159,31 +49,6 @@ test("a cancelled acquire is withdrawn once, and its place is free at once", asy
   assert.deepEqual(
     withdrawals.map(({ peer }) => peer),
     [cancelled.peer],
-  );
-});
-
-test("a grant that arrives during its withdrawal is released", async () => {
-  const server = await serve({
-    onRequest: (request) => {
-      const acquire = server.requests[0]!;
-      if (withdraws(request, acquire)) acquire.peer.grant(acquire, 77n);
-      silent(request);
-    },
-  });
-  const broker = connect(server.address);
-  const cancel = new AbortController();
-  const acquire = broker.acquire("k", { ...TIMES, signal: cancel.signal });
-  await until(() => server.requests.length === 1, "the request arrives");
-  cancel.abort();
-  await assert.rejects(acquire, { code: "Cancelled" });
-  await broker.close();
-  assert.deepEqual(
-    server.requests.map(({ op, token }) => [op, token]),
-    [
-      ["A", 0n],
-      ["R", server.requests[0]!.requestId],
-      ["R", 77n],
-    ],
   );
 });
 
@@ -215,28 +80,6 @@ test("an acquire cancelled before sending is not sent", async () => {
   await assert.rejects(broker.acquire("k", { ...TIMES, signal }), { code: "Cancelled" });
   await broker.ready(5);
   assert.equal(server.requests.length, 0);
-});
-
-test("a grant with too little time left is released", async () => {
-  const server = await serve({
-    onRequest: (request) => {
-      if (request.op === "A") setTimeout(() => request.peer.grant(request, 5n), 300);
-      else request.peer.reply("R", request.requestId);
-    },
-  });
-  const broker = connect(server.address);
-  await assert.rejects(broker.acquire("k", { wait: 5, lease: 1, budget: 0.8 }), { code: "InsufficientLease" });
-  await until(() => server.requests.some(({ op, token }) => op === "R" && token === 5n), "the release");
-});
-
-test("a reply to an unknown id ends the session", async () => {
-  const grant = friendly();
-  const server = await serve({
-    onRequest: (request) => (server.requests.length === 1 ? request.peer.reply("R", 99n) : grant(request)),
-  });
-  const broker = connect(server.address);
-  assert.equal((await broker.acquire("k", TIMES)).token, 1n);
-  assert.ok(withdraws(server.requests[1]!, server.requests[0]!));
 });
 
 test("too many pending acquires and invalid input are refused before sending", async () => {

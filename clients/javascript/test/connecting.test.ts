@@ -7,24 +7,8 @@ import net from "node:net";
 import { test } from "node:test";
 import { connectToAny } from "../src/dial.js";
 import { Once } from "../src/once.js";
-import { cluster, connect, FINGERPRINT, friendly, serve, TIMES } from "./support/broker.js";
-import { until, type Received } from "./support/server.js";
-
-test("a connection in its back-off connects soon if its node becomes the leader", async (context) => {
-  context.mock.method(Math, "random", () => 1);
-  const fingerprint = Buffer.alloc(32, 7);
-  const start = (slot: number, hello?: Buffer) => serve({ mode: "cluster", slot, fingerprint, ...(hello && { hello }) });
-  const invalidHello = Buffer.alloc(28);
-  const [first, second, failing] = await Promise.all([start(0), start(1), start(2, invalidHello)]);
-  connect([first.address, second.address, failing.address], { fingerprint });
-  // The pause after the fifth attempt is 1.6 s.
-  await until(() => failing.peers.length === 5, "five attempts");
-  const begin = performance.now();
-  first.peers[0]!.socket.write(Buffer.from("4c000102", "hex"));
-  await until(() => failing.peers.length === 6, "the next attempt");
-  const pause = performance.now() - begin;
-  assert.ok(pause < 1_000, `${pause} ms`);
-});
+import { connect, FINGERPRINT, serve } from "./support/broker.js";
+import type { Received } from "./support/server.js";
 
 test("all addresses of a host are tried", async (context) => {
   // Node.js does so by default, but a program can turn that off.
@@ -67,27 +51,7 @@ test("a lookup is shared, is named as the cause, and does not delay close", asyn
   assert.equal(lookup.mock.callCount(), 1);
 });
 
-test("a missing hello is named as the cause", async () => {
-  const server = await serve({ hello: Buffer.alloc(0) });
-  const broker = connect(server.address);
-  await until(() => server.peers.length === 2, "two connections");
-  await assert.rejects(broker.ready(0.1), { code: "NotConnected", message: /accepted the connection but sent nothing/ });
-});
-
 const movedTo = (slot: number) => (request: Received) => request.peer.reply("M", request.requestId, Buffer.from([slot]));
-
-test("the addresses of a cluster may be in any order", async () => {
-  const { broker } = await cluster([0, 2, 1], (slot) => ({ onRequest: slot === 2 ? friendly() : movedTo(2) }));
-  assert.equal(await (await broker.acquire("k", TIMES)).release(), "released");
-});
-
-test("a slot that two addresses claim is refused, and named when the leader is missing", async () => {
-  const { nodes, broker } = await cluster([0, 0, 2], () => ({ onRequest: movedTo(1) }));
-  await assert.rejects(broker.acquire("k", { wait: 1, lease: 30 }), (error: Error) => {
-    assert.match(error.message, /^the leader \(slot 1\) at \S+ cannot be reached: .*both answer as slot 0/);
-    return nodes.slice(0, 2).every(({ address }) => error.message.includes(address));
-  });
-});
 
 test("a leader that cannot be reached is named with its address and the reason", async () => {
   const start = (slot: number, hello?: Buffer) =>

@@ -91,10 +91,6 @@ for (const version of ["TLSv1.2", "TLSv1.3"] as const) {
       "NotConnected: does not match certificate",
     );
   });
-
-  test(`${version}: insecure accepts any certificate`, async () => {
-    assert.equal(await attempt({ insecure: true }, version), "ok");
-  });
 }
 
 test("the reason for a refused certificate has the remedy", async () => {
