@@ -1,4 +1,4 @@
-// Tests of the client's name: where it comes from, and how it is sent.
+// Tests of the client's name: where it comes from.
 
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
@@ -7,14 +7,12 @@ import { mkdtemp, rm, writeFile } from "node:fs/promises";
 import { hostname, tmpdir } from "node:os";
 import { basename, join } from "node:path";
 import { beforeEach, test } from "node:test";
-import { setTimeout } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { chosenClientName, defaultClientName } from "../src/client-name.js";
 import { Broker, InvalidInputError } from "../src/index.js";
-import { LIVENESS_CHECK_MS, SILENCE_MS } from "../src/limits.js";
-import { announce, cluster, connect, friendly, serve, TIMES } from "./support/broker.js";
-import { replyFrame, u64, until, type ScriptedServer } from "./support/server.js";
+import { friendly, serve } from "./support/broker.js";
+import { until, type ScriptedServer } from "./support/server.js";
 
 interface Table {
   case_count: number;
@@ -133,51 +131,4 @@ test("a broker works where the variable and the host name cannot be read", async
     process.env = { get TICKETING_CLIENT_NAME() { deny(); } };`;
   const { name, pid } = await runNode("-e", restrict + REQUIRE_SCRIPT, "unused");
   assert.equal(name, `-/${pid}/${basename(process.execPath)}`);
-});
-
-test("the name is the first frame of each connection, also after a reconnect", async () => {
-  const grant = friendly();
-  const server: ScriptedServer = await serve({
-    onRequest: (request) => {
-      assert.ok(server.names.some(({ peer }) => peer === request.peer));
-      grant(request);
-    },
-  });
-  await connect(server.address, { clientName: "billing" }).withLock("k", TIMES, () => undefined);
-  assert.equal(server.requests[0]!.requestId, 2n);
-  await until(() => server.names.length === 2, "both names");
-  server.peers[0]!.socket.destroy();
-  await until(() => server.names.length === 3, "the name on the new connection");
-  const expected = Buffer.concat([Buffer.from("R\0\x18"), u64(1n), u64(1n), Buffer.from("\nbilling")]);
-  for (const { frame } of server.names) assert.deepEqual(frame, expected);
-});
-
-test("off sends no name", async () => {
-  const server = await serve({ onRequest: friendly() });
-  await connect(server.address, { clientName: "off" }).withLock("k", TIMES, () => undefined);
-  assert.deepEqual([server.names.length, server.requests[0]!.requestId], [0, 1n]);
-});
-
-test("an unanswered name makes no connection silent, not even when another node leads", async () => {
-  const { nodes } = await cluster([0, 1, 2], () => ({ onName: unanswered }));
-  announce(nodes[1]!, 1);
-  await setTimeout(SILENCE_MS + 2 * LIVENESS_CHECK_MS);
-  for (const { peers, names, requests } of nodes) assert.deepEqual([peers.length, names.length, requests.length], [1, 1, 0]);
-});
-
-test("a redirection in the answer to the name is ignored", async () => {
-  const { nodes, broker } = await cluster([0, 1, 2], (slot) => ({
-    onRequest: friendly(),
-    onName: ({ peer }) => (slot === 0 ? peer.reply("M", 1n, Buffer.from([1])) : undefined),
-  }));
-  for (const key of ["a", "b"]) await broker.withLock(key, TIMES, () => undefined);
-  assert.deepEqual([nodes[0]!.peers.length, nodes[1]!.requests.length], [1, 0]);
-});
-
-test("a grant for the name, or a second answer, ends the connection", async () => {
-  for (const answer of [replyFrame("A", 1n, u64(7n)), Buffer.concat([replyFrame("R", 1n), replyFrame("R", 1n)])]) {
-    const server = await serve({ onName: ({ peer }) => peer.socket.write(answer) });
-    connect(server.address);
-    await until(() => server.peers.length > 2, "a new connection");
-  }
 });

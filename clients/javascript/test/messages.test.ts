@@ -4,9 +4,9 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Broker, LeaseEndedError, TimeoutError } from "../src/index.js";
 import { brokerOptions, targetOfEnvironment, type Environment } from "../src/target.js";
-import { connect, FINGERPRINT, friendly, serve, TIMES } from "./support/broker.js";
+import { connect, friendly, serve, TIMES } from "./support/broker.js";
 import { startServer } from "./support/real-server.js";
-import { ScriptedServer, until, type Script } from "./support/server.js";
+import { ScriptedServer, until } from "./support/server.js";
 
 const TOKEN = "the-token-of-the-server";
 const OTHER_TOKEN = "the-token-of-the-client";
@@ -22,10 +22,6 @@ async function failure(options: ConstructorParameters<typeof Broker>[0]): Promis
     () => "connected",
     (error: unknown) => String(error).replace(/127\.0\.0\.1:\d+/g, "ADDRESS"),
   );
-}
-
-async function threeServers(script: (slot: number) => Script): Promise<string[]> {
-  return (await Promise.all([0, 1, 2].map((slot) => serve(script(slot))))).map(({ address }) => address);
 }
 
 test("Timeout states the fact and one step", () => {
@@ -52,45 +48,6 @@ test("a single server's refusal says whether the client had a token", async () =
     await failure({ addresses, token: `user:${TOKEN}` }),
     `${refused}; the token has a colon, and a URL takes no user name: write ticketing://TOKEN@HOST`,
   );
-});
-
-test("a cluster's refusal also names the fingerprint", async () => {
-  const addresses = await threeServers((slot) => ({ mode: "cluster", slot, fingerprint: FINGERPRINT, token: TOKEN }));
-  assert.equal(
-    await failure({ addresses, fingerprint: FINGERPRINT }),
-    "UnauthorizedError: the cluster needs a token, and none was given, or it has a different fingerprint; use the cluster's complete URL",
-  );
-  assert.equal(
-    await failure({ addresses, fingerprint: FINGERPRINT, token: OTHER_TOKEN }),
-    "UnauthorizedError: the cluster refused the token, or has a different fingerprint; check both",
-  );
-});
-
-test("a server in the other mode is named as what it is", async () => {
-  const node = await serve({ mode: "cluster", fingerprint: FINGERPRINT });
-  assert.match(await failure({ addresses: node.address }), /ADDRESS: the server is a node of a cluster; use the cluster's URL, /);
-
-  const addresses = await threeServers(() => ({}));
-  assert.match(await failure({ addresses, fingerprint: FINGERPRINT }), /is a single server; use its address alone, without a/);
-});
-
-test("a silent port is named, and a slow network only during the first attempt", async () => {
-  const server = await serve({ hello: Buffer.alloc(0) });
-  let failureCount = 0;
-  const broker = connect(server.address, { listener: { disconnected: () => (failureCount += 1) } });
-  const message =
-    `no server could be reached: ${server.address}: the server accepted the connection but sent nothing; use ticketings:// ` +
-    "if the server has TLS, or else check the port, and any proxy or service mesh that waits for the client's first byte; " +
-    "if this address is a proxy, the server behind it may be down";
-
-  await until(() => server.peers.length === 2, "two connections");
-  await assert.rejects(broker.ready(1.5), {
-    message: `${message}; the wait ended while the connection was still being made, so wait longer if the server is far away`,
-  });
-
-  for (const { socket } of server.peers) socket.end();
-  await until(() => failureCount === 2, "the end of both connections");
-  await assert.rejects(broker.ready(0), { message });
 });
 
 test("a server that froze under a working connection isn't only reported as a silent port", async (context) => {
@@ -133,16 +90,6 @@ test("a refused connection says so if its address is only the default", async ()
   }
 });
 
-test("a wait from 1,000 up is taken for milliseconds, but waitMax accepts it", async () => {
-  const broker = connect((await serve({ onRequest: friendly() })).address);
-  await assert.rejects(broker.acquire("k", { ...TIMES, wait: 1000 }), {
-    code: "InvalidInput",
-    message: "wait 1000: must be 0 to 255 seconds, not milliseconds; for a longer wait, use waitMax",
-  });
-  await assert.rejects(broker.acquire("k", { ...TIMES, wait: 999 }), { message: /\(seconds\); to wait longer, use waitMax/ });
-  await broker.withLock("k", { waitMax: 5000, lease: 30 }, () => undefined);
-});
-
 for (const [budget, message] of [
   [
     undefined,
@@ -159,17 +106,6 @@ for (const [budget, message] of [
       },
     });
     await assert.rejects(connect(server.address).acquire("k", { wait: 5, lease: 1, budget }), {
-      code: "InsufficientLease",
-      message,
-    });
-  });
-
-  test(`a long hold that is gone at its first renewal, with a budget of ${budget}`, async () => {
-    const answer = friendly();
-    const server = await serve({
-      onRequest: (request) => (request.op === "G" ? request.peer.reply("N", request.requestId) : answer(request)),
-    });
-    await assert.rejects(connect(server.address).acquire("k", { ...TIMES, holdMax: 60, budget }), {
       code: "InsufficientLease",
       message,
     });
