@@ -10,8 +10,8 @@ afterEach(async () => {
   for (const cleanup of cleanups.splice(0)) await cleanup();
 });
 
-export async function serve(script: Script, port = 0): Promise<ScriptedServer> {
-  const server = await ScriptedServer.start(script, port);
+export async function serve(script: Script): Promise<ScriptedServer> {
+  const server = await ScriptedServer.start(script);
   cleanups.push(() => server.stop());
   return server;
 }

@@ -25,8 +25,6 @@ export interface Script {
   onConnect?: (peer: Peer) => void;
   onRequest?: (request: Received) => void;
   /** Default: answers `E` 1, as every server does. */
-  onHint?: (hint: Received) => void;
-  /** Default: answers `E` 1 too. */
   onName?: (name: Received) => void;
 }
 
@@ -34,7 +32,6 @@ export interface Script {
 export class Peer {
   constructor(
     readonly socket: net.Socket,
-    readonly index: number,
     /** The nonce of the hello. */
     readonly nonce: Buffer,
   ) {}
@@ -54,13 +51,13 @@ export function withdraws(request: Received, acquire: Received): boolean {
   return request.op === "R" && request.token === acquire.requestId && request.frame.toString("latin1", 19) === key;
 }
 
-export function u64(value: bigint): Buffer {
+function u64(value: bigint): Buffer {
   const bytes = Buffer.alloc(8);
   bytes.writeBigUInt64BE(value);
   return bytes;
 }
 
-export function replyFrame(op: string, requestId: bigint, ...rest: Buffer[]): Buffer {
+function replyFrame(op: string, requestId: bigint, ...rest: Buffer[]): Buffer {
   const body = Buffer.concat([u64(requestId), ...rest]);
   const head = Buffer.from([op.charCodeAt(0), body.length >> 8, body.length & 0xff]);
   return Buffer.concat([head, body]);
@@ -72,19 +69,18 @@ export class ScriptedServer {
   readonly requests: Received[] = [];
   readonly hints: Received[] = [];
   readonly names: Received[] = [];
-  #accepted = 0;
 
   private constructor(
     readonly listener: net.Server,
     readonly script: Script,
   ) {}
 
-  static async start(script: Script = {}, port = 0): Promise<ScriptedServer> {
+  static async start(script: Script = {}): Promise<ScriptedServer> {
     const onSocket = (socket: net.Socket): void => server.#accept(socket);
     const listener = script.tls === undefined ? net.createServer(onSocket) : tls.createServer(script.tls, onSocket);
     const server = new ScriptedServer(listener, script);
     listener.on("tlsClientError", () => undefined);
-    await new Promise<void>((resolve) => listener.listen(port, "127.0.0.1", resolve));
+    await new Promise<void>((resolve) => listener.listen(0, "127.0.0.1", resolve));
     return server;
   }
 
@@ -103,7 +99,7 @@ export class ScriptedServer {
 
   #accept(socket: net.Socket): void {
     const nonce = randomBytes(16);
-    const peer = new Peer(socket, this.#accepted++, nonce);
+    const peer = new Peer(socket, nonce);
     this.peers.push(peer);
     socket.on("error", () => undefined);
     const { script } = this;
@@ -139,8 +135,7 @@ export class ScriptedServer {
         const request = { op, requestId: frame.readBigUInt64BE(3), frame, peer, token, wait: frame[11]! };
         if (op === "R" && frame[19] === 0x20) {
           this.hints.push(request);
-          if (this.script.onHint === undefined) peer.reply("E", request.requestId, Buffer.from([1]));
-          else this.script.onHint(request);
+          peer.reply("E", request.requestId, Buffer.from([1]));
         } else if (op === "R" && frame[19] === 0x0a) {
           this.names.push(request);
           if (this.script.onName === undefined) peer.reply("E", request.requestId, Buffer.from([1]));
