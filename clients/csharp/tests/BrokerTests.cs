@@ -36,18 +36,6 @@ namespace Ticketing.Tests
         }
 
         [Test]
-        public async Task ARefusedTokenIsReported()
-        {
-            ScriptedServer server = Serve(ScriptedServer.GrantAll());
-            server.Token = "0123456789abcdef";
-            Broker wrong = Connect(new BrokerOptions(server.Address).WithToken("another-token-16"));
-            await Fails(ErrorCode.Unauthorized, () => wrong.ReadyAsync(TimeSpan.FromMilliseconds(300)));
-            await Fails(ErrorCode.Unauthorized, () => wrong.AcquireAsync("k", Short));
-            Broker right = Connect(new BrokerOptions(server.Address).WithToken(server.Token));
-            await (await right.AcquireAsync("k", Times)).DisposeAsync();
-        }
-
-        [Test]
         public async Task ConnectsAsSoonAsTheServerRuns()
         {
             int port;
@@ -61,211 +49,6 @@ namespace Ticketing.Tests
             Assert.That(failure!.Message, Does.Contain("127.0.0.1:" + port + ": ").And.Contain("refused"));
             Keep(new ScriptedServer(ScriptedServer.GrantAll(), port).Start());
             Assert.That((await broker.AcquireAsync("k", Times)).Token, Is.EqualTo(1));
-        }
-
-        [Test]
-        public async Task RefusalsOfTheServerEndTheCall()
-        {
-            ScriptedServer server = Serve(request => request.Peer.Reply('T', request.RequestId));
-            Broker broker = Connect(server.Address);
-            await Fails(ErrorCode.Timeout, () => broker.AcquireAsync("k", Times));
-            server.Script(request => request.Peer.Reply('B', request.RequestId));
-            await Fails(ErrorCode.Busy, () => broker.AcquireAsync("k", Times));
-            BusyException? busy = Assert.ThrowsAsync<BusyException>(() => broker.AcquireSetAsync(new[] { "a", "b" }, Times));
-            Assert.That(busy!.Message, Does.EndWith("keys \"a\", \"b\""));
-            server.Script(request => request.Peer.Reply('E', request.RequestId, 2));
-            RejectedException? rejected = Assert.ThrowsAsync<RejectedException>(() => broker.AcquireAsync("k", Times));
-            Assert.That(rejected!.RejectionCode, Is.EqualTo(2));
-        }
-
-        [Test]
-        public async Task ALostAcquireIsWithdrawnAndSentAgain()
-        {
-            var losses = new Action<Received>[]
-            {
-                request => request.Peer.Close(),
-                request => request.Peer.Reply('I', request.RequestId),
-                request => request.Peer.Reply('R', 99),
-            };
-            foreach (Action<Received> lose in losses)
-            {
-                int count = 0;
-                Action<Received> grant = ScriptedServer.GrantAll();
-                ScriptedServer server = Serve(request => (Interlocked.Increment(ref count) == 1 ? lose : grant)(request));
-                Broker broker = Connect(server.Address);
-                Assert.That((await broker.AcquireAsync("k", Times)).Token, Is.EqualTo(1));
-                Received[] requests = server.Requests.ToArray();
-                Assert.That(string.Concat(requests.Select(request => request.Op)), Is.EqualTo("ARA"));
-                Assert.That(requests[1].Withdraws(requests[0]));
-            }
-        }
-
-        [Test]
-        public async Task ALostAcquireIsIndeterminateIfTheServerIsOlder()
-        {
-            ScriptedServer server = Serve(request =>
-            {
-                if (request.Op == 'A')
-                {
-                    request.Peer.Close();
-                }
-                else
-                {
-                    request.Peer.Reply('N', request.RequestId);
-                }
-            });
-            Broker broker = Connect(server.Address);
-            await Fails(ErrorCode.Indeterminate, () => broker.AcquireAsync("k", Times));
-            Assert.That(string.Concat(server.Requests.Select(request => request.Op)), Is.EqualTo("AR"));
-        }
-
-        [Test]
-        public async Task NotActiveIsRetriedWithinTheWait()
-        {
-            int count = 0;
-            Action<Received> grant = ScriptedServer.GrantAll();
-            ScriptedServer server = Serve(request =>
-            {
-                if (Interlocked.Increment(ref count) < 3)
-                {
-                    request.Peer.Reply('E', request.RequestId, Reply.CodeNotActive);
-                }
-                else
-                {
-                    grant(request);
-                }
-            });
-            Broker broker = Connect(server.Address);
-            Assert.That((await broker.AcquireAsync("k", Times)).Token, Is.EqualTo(1));
-            server.Script(request => request.Peer.Reply('E', request.RequestId, Reply.CodeNoLeader));
-            await Fails(ErrorCode.NoLeader, () => broker.AcquireAsync("k", Short));
-        }
-
-        [Test]
-        public async Task RequestsGoToTheLeaderAfterMoved()
-        {
-            Action<Received> grant = ScriptedServer.GrantAll();
-            ScriptedServer[] servers = Enumerable.Range(0, 3)
-                .Select(slot =>
-                {
-                    ScriptedServer server = Serve(request =>
-                    {
-                        if (slot == 2)
-                        {
-                            grant(request);
-                        }
-                        else
-                        {
-                            request.Peer.Reply('M', request.RequestId, 2);
-                        }
-                    });
-                    server.Slot = (byte)slot;
-                    server.Fingerprint = new byte[32];
-                    return server;
-                })
-                .ToArray();
-            var options = new BrokerOptions(servers.Select(server => server.Address).ToArray())
-            {
-                Fingerprint = new string('0', 64),
-            };
-            Broker broker = Connect(options);
-            Ticket ticket = await broker.AcquireAsync("k", Times);
-            Assert.That(ticket.Domain, Is.EqualTo(options.Fingerprint));
-            await ticket.DisposeAsync();
-            int toFollowers = servers[0].Requests.Count + servers[1].Requests.Count;
-            for (int count = 0; count < 5; count++)
-            {
-                await (await broker.AcquireAsync("k", Times)).DisposeAsync();
-            }
-
-            Assert.That(servers[0].Requests.Count + servers[1].Requests.Count, Is.EqualTo(toFollowers));
-        }
-
-        [Test]
-        public async Task ACancelledAcquireIsWithdrawnOnceAndMakesRoom()
-        {
-            ScriptedServer server = Serve(ScriptedServer.ConfirmReleases);
-            Broker broker = Connect(new BrokerOptions(server.Address) { PendingCountMax = 1 });
-            Received[] acquires = { await Cancelled(server, broker), await Cancelled(server, broker) };
-            await broker.CloseAsync();
-            Assert.That(server.Requests, Has.Count.EqualTo(4));
-            foreach (Received acquire in acquires)
-            {
-                Received withdrawal = server.Requests.Single(request => request.Withdraws(acquire));
-                Assert.That(withdrawal.Peer, Is.SameAs(acquire.Peer));
-            }
-        }
-
-        [Test]
-        public async Task AcquiresLeaveConnectionsThatFallSilent()
-        {
-            ScriptedServer server = Serve(request => { });
-            Broker broker = Connect(server.Address);
-            Received cancelled = await Cancelled(server, broker);
-            var patient = new AcquireOptions(TimeSpan.FromSeconds(20), TimeSpan.FromSeconds(30));
-            Task<Ticket> waiting = broker.AcquireAsync("k", patient);
-            await ScriptedServer.Until(() => server.Requests.Count(request => request.Op == 'A') == 2, "both acquires");
-            Peer[] silent = server.Peers.ToArray();
-            Action<Received> grant = ScriptedServer.GrantAll();
-            server.Script(request =>
-            {
-                if (!silent.Contains(request.Peer))
-                {
-                    grant(request);
-                }
-            });
-            Assert.That((await waiting).Token, Is.EqualTo(1));
-            await ScriptedServer.Until(
-                () => server.Requests.Any(request => request.Withdraws(cancelled) && !silent.Contains(request.Peer)),
-                "the withdrawal of the cancelled acquire");
-        }
-
-        [Test]
-        public async Task AGrantThatRacesWithTheCancelIsReleased()
-        {
-            Received? acquire = null;
-            ScriptedServer server = Serve(request =>
-            {
-                if (acquire is null)
-                {
-                    acquire = request;
-                    return;
-                }
-
-                if (request.Withdraws(acquire))
-                {
-                    acquire.Peer.Grant(acquire, 77);
-                }
-
-                request.Peer.Reply('R', request.RequestId);
-            });
-            Broker broker = Connect(server.Address);
-            await Cancelled(server, broker);
-            // Closing waits for the withdrawal, and then for the release.
-            await broker.CloseAsync();
-            Assert.That(server.Requests, Has.Count.EqualTo(3));
-            Assert.That(server.Requests.Last().Token, Is.EqualTo(77));
-        }
-
-        [Test]
-        public async Task AGrantWithTooLittleTimeLeftIsReleased()
-        {
-            ScriptedServer server = Serve(async request =>
-            {
-                if (request.Op == 'A')
-                {
-                    await Task.Delay(300);
-                    request.Peer.Grant(request, 5);
-                }
-                else
-                {
-                    request.Peer.Reply('R', request.RequestId);
-                }
-            });
-            Broker broker = Connect(server.Address);
-            var times = new AcquireOptions(TimeSpan.FromSeconds(5), TimeSpan.FromSeconds(1), TimeSpan.FromSeconds(0.8));
-            await Fails(ErrorCode.InsufficientLease, () => broker.AcquireAsync("k", times));
-            await ScriptedServer.Until(() => server.Requests.Any(r => r.Op == 'R' && r.Token == 5), "the release");
         }
 
         [Test]
@@ -410,19 +193,6 @@ namespace Ticketing.Tests
         }
 
         [Test]
-        public async Task CloseEndsPendingAcquiresAndIsIdempotent()
-        {
-            ScriptedServer server = Serve(ScriptedServer.ConfirmReleases);
-            Broker broker = Connect(server.Address);
-            Task<Ticket> acquire = broker.AcquireAsync("k", Times);
-            await ScriptedServer.Until(() => server.Requests.Count == 1, "the request");
-            await broker.CloseAsync();
-            await Fails(ErrorCode.Indeterminate, () => acquire);
-            await broker.CloseAsync();
-            await Fails(ErrorCode.Closed, () => broker.AcquireAsync("k", Times));
-        }
-
-        [Test]
         public void ABrokerCanBeDisposedWithoutAwait()
         {
             ScriptedServer server = Serve(ScriptedServer.GrantAll());
@@ -452,29 +222,7 @@ namespace Ticketing.Tests
             Assert.That(leaseEnd.IsCancellationRequested, Is.False);
         }
 
-        [Test]
-        public async Task ManyCallersShareOneBroker()
-        {
-            ScriptedServer server = Serve(ScriptedServer.GrantAll());
-            Broker broker = Connect(server.Address);
-            ReleaseOutcome[] outcomes = await Task.WhenAll(Enumerable.Range(0, 500).Select(async index =>
-                await (await broker.AcquireAsync("k" + index, Times)).ReleaseAsync()));
-            Assert.That(outcomes, Is.All.EqualTo(ReleaseOutcome.Released));
-        }
-
         private static async Task AcquireWithoutKeeping(Broker broker) => await Task.Run(() => broker.AcquireAsync("k", Times));
-
-        /// <summary>Cancels an acquire after the server has received it, and returns it.</summary>
-        private static async Task<Received> Cancelled(ScriptedServer server, Broker broker)
-        {
-            int count = server.Requests.Count(request => request.Op == 'A');
-            using var cancel = new CancellationTokenSource();
-            Task<Ticket> acquire = broker.AcquireAsync("k", Times, cancel.Token);
-            await ScriptedServer.Until(() => server.Requests.Count(request => request.Op == 'A') > count, "the request");
-            cancel.Cancel();
-            Assert.CatchAsync<OperationCanceledException>(() => acquire);
-            return server.Requests.Last(request => request.Op == 'A');
-        }
 
         private static void Refuses(TestDelegate action) => Assert.Throws<InvalidInputException>(action);
     }

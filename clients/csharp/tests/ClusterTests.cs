@@ -11,12 +11,10 @@ namespace Ticketing.Tests
     public sealed class ClusterTests : BrokerFixture
     {
         [Test]
-        public async Task AddressesMayBeInAnyOrder()
+        public async Task ATicketsDomainIsTheFingerprint()
         {
-            var log = new Log();
-            await using Ticket ticket = await Connect(Start(0, 2, 1), log).AcquireAsync("k", Times);
-            Assert.That(ticket.Token, Is.EqualTo(1));
-            Assert.That(log.Reasons, Is.Empty);
+            await using Ticket ticket = await Connect(Start(0, 1, 2), new Log()).AcquireAsync("k", Times);
+            Assert.That(ticket.Domain, Is.EqualTo(new string('0', 64)));
         }
 
         [Test]

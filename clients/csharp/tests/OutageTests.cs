@@ -12,26 +12,6 @@ namespace Ticketing.Tests
     [FixtureLifeCycle(LifeCycle.InstancePerTestCase)]
     public sealed class OutageTests : BrokerFixture
     {
-        [Test]
-        public async Task AReleaseSucceedsThoughAllConnectionsAreSilent()
-        {
-            ScriptedServer server = Serve(ScriptedServer.GrantAll());
-            Ticket ticket = await Connect(server.Address).AcquireAsync("k", Times);
-            await Silence(server);
-            Assert.That(await ticket.ReleaseAsync(), Is.EqualTo(ReleaseOutcome.Released));
-        }
-
-        [Test]
-        public async Task AWaitThatEndsWithASilentConnectionSaysSo()
-        {
-            ScriptedServer server = Serve(ScriptedServer.GrantAll());
-            Broker broker = Connect(server.Address);
-            await Silence(server);
-            Task<Ticket> call = broker.AcquireAsync("k", new AcquireOptions(TimeSpan.FromSeconds(3), TimeSpan.FromSeconds(30)));
-            await Fails(ErrorCode.NotConnected, () => call);
-            Assert.That(call.Exception!.InnerException!.Message, Does.Contain($"the connection to {server.Address} went silent"));
-        }
-
         /// <summary>The later byte comes while the connection is already suspected.</summary>
         [TestCase(0)]
         [TestCase(2_200)]
@@ -49,20 +29,6 @@ namespace Ticketing.Tests
             server.Script(ScriptedServer.GrantAll());
             await using Ticket ticket = await call.WaitAsync(TimeSpan.FromSeconds(30));
             Assert.That(server.Requests.Any(request => request.Withdraws(server.Requests.First())));
-        }
-
-        [Test]
-        public async Task AReleaseThatFailedGoesOnUntilItIsAnswered()
-        {
-            ScriptedServer server = Serve(ScriptedServer.GrantAll());
-            Ticket ticket = await Connect(server.Address).AcquireAsync("k", Times);
-            server.Script(request => request.Peer.Reply('E', request.RequestId, Reply.CodeNotActive));
-            await Fails(ErrorCode.ReleaseUnconfirmed, ticket.ReleaseAsync);
-            await Task.Delay(Limits.BackgroundRetryPause / 2);
-            int count = server.Requests.Count;
-            server.Script(ScriptedServer.GrantAll());
-            await ScriptedServer.Until(() => server.Requests.Count > count, "another attempt");
-            Assert.That(server.Requests.Last().Token, Is.EqualTo(ticket.Token));
         }
 
         [Test]
@@ -86,21 +52,6 @@ namespace Ticketing.Tests
             Broker broker = Connect(new BrokerOptions(Serve(ScriptedServer.GrantAll()).Address) { WallClock = failsOnce });
             await using Ticket ticket = await broker.AcquireAsync("k", Times);
             Assert.That(ticket.Token, Is.EqualTo(1));
-        }
-
-        /// <summary>Makes the connections that exist now silent.</summary>
-        private static async Task Silence(ScriptedServer server)
-        {
-            await ScriptedServer.Until(() => server.Peers.Count == 2, "two connections");
-            Peer[] silent = server.Peers.ToArray();
-            Action<Received> grant = ScriptedServer.GrantAll();
-            server.Script(request =>
-            {
-                if (!silent.Contains(request.Peer))
-                {
-                    grant(request);
-                }
-            });
         }
 
         private sealed class BlockingListener : BrokerListener

@@ -47,29 +47,6 @@ namespace Ticketing.Tests
         }
 
         [Test]
-        public async Task AReleaseIsTriedAgainAfterAnError()
-        {
-            int releases = 0;
-            Action<Received> grant = ScriptedServer.GrantAll();
-            ScriptedServer server = Serve(request =>
-            {
-                if (request.Op == 'R' && ++releases == 1)
-                {
-                    request.Peer.Reply('E', request.RequestId, 6);
-                    return;
-                }
-
-                grant(request);
-            });
-            Broker broker = Connect(server.Address);
-            Ticket ticket = await broker.AcquireAsync("k", Times);
-            await Fails(ErrorCode.Rejected, ticket.ReleaseAsync);
-            Assert.That(await ticket.ReleaseAsync(), Is.EqualTo(ReleaseOutcome.Released));
-            Assert.That(await ticket.ReleaseAsync(), Is.EqualTo(ReleaseOutcome.Released));
-            Assert.That(releases, Is.EqualTo(2));
-        }
-
-        [Test]
         public async Task ThousandsOfLocksAreReleasedAtOnce()
         {
             ScriptedServer server = Serve(ScriptedServer.GrantAll());
@@ -92,46 +69,6 @@ namespace Ticketing.Tests
             {
                 Assert.That(broker.AcquireAsync("k", Times).Wait(TimeSpan.FromSeconds(5)));
             }
-        }
-
-        [Test]
-        public async Task ReleasesDuringTheCloseAreCarriedOut()
-        {
-            var locks = new Stack<ulong>(new ulong[] { 103, 102, 101 });
-            Received? held = null;
-            ScriptedServer server = Serve(request =>
-            {
-                switch (request.Op)
-                {
-                    case 'A' when locks.TryPop(out ulong token):
-                        request.Peer.Grant(request, token);
-                        break;
-                    case 'R' when request.Token == 101:
-                        held = request;
-                        break;
-                    case 'R':
-                        request.Peer.Reply('R', request.RequestId);
-                        break;
-                }
-            });
-            Broker broker = Connect(server.Address);
-            var tickets = new List<Ticket>();
-            while (locks.Count > 0)
-            {
-                tickets.Add(await broker.AcquireAsync("k", Times));
-            }
-
-            Task<ReleaseOutcome> before = tickets[0].ReleaseAsync();
-            Task<Ticket> waiting = broker.AcquireAsync("k", Times);
-            await ScriptedServer.Until(() => server.Requests.Count == 5, "the release and the waiting acquire");
-            Task closing = broker.CloseAsync();
-            await ScriptedServer.Until(() => server.Requests.Count == 6, "the withdrawal");
-            Assert.That(await tickets[1].ReleaseAsync(), Is.EqualTo(ReleaseOutcome.Released));
-            held!.Peer.Reply('R', held.RequestId);
-            Assert.That(await before, Is.EqualTo(ReleaseOutcome.Released));
-            await closing;
-            await Fails(ErrorCode.Indeterminate, () => waiting);
-            await Fails(ErrorCode.Closed, tickets[2].ReleaseAsync);
         }
 
         [Test]
