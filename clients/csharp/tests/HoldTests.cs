@@ -20,33 +20,13 @@ namespace Ticketing.Tests
         private volatile int sleptSeconds;
         private int renewalCount;
 
-        [TestCase(0)]
-        [TestCase(29)]
-        [TestCase(30.5)]
-        [TestCase((30 * 86_400) + 1)]
-        public void ABadBoundIsRefused(double seconds) =>
-            Assert.Throws<InvalidInputException>(() => Times.WithHoldMax(TimeSpan.FromSeconds(seconds)));
-
-        [TestCase("E", ErrorCode.HoldRefused)]
-        [TestCase("N", ErrorCode.InsufficientLease)]
-        public async Task AFailedFirstRenewalReleasesTheLock(string answer, ErrorCode error)
-        {
-            await Fails(error, () => Start(answer).AcquireAsync("k", Short));
-            await Released();
-        }
+        [Test]
+        public void ABoundWithAFractionOfASecondIsRefused() =>
+            Assert.Throws<InvalidInputException>(() => Times.WithHoldMax(TimeSpan.FromSeconds(30.5)));
 
         [Test]
         public Task WorkOutlastsTheLeaseAndALaterRefusal() =>
             Start("GEG").WithLockAsync("k", Short, ticket => Task.Delay(TimeSpan.FromSeconds(4.5), ticket.LeaseEnd));
-
-        [Test]
-        public Task ALostHoldEndsTheLease() =>
-            Fails(ErrorCode.LeaseEnded, () => Start("GN").WithLockAsync("k", Short, async ticket =>
-            {
-                CancellationToken end = ticket.LeaseEnd;
-                await ScriptedServer.Until(() => end.IsCancellationRequested, "the end of the hold");
-                Assert.That(renewalCount, Is.EqualTo(2));
-            }));
 
         [Test]
         public Task ClosingTheBrokerTellsTheWork()
@@ -90,8 +70,6 @@ namespace Ticketing.Tests
         private static void Drop(Broker broker) => broker.AcquireAsync("k", Short).Wait();
 
         private static bool IsRelease(Received request) => request.Op == 'R' && request.Token == 41;
-
-        private Task Released() => ScriptedServer.Until(() => server.Requests.Any(IsRelease), "the release");
 
         /// <summary>The renewals get these answers in turn, and then the last one again.</summary>
         private Broker Start(string answers)

@@ -31,6 +31,20 @@ namespace Ticketing.Tests
             session.EndRequests();
         }
 
+        [Test]
+        public void TheAnswerToANoteProvesNoTime()
+        {
+            var order = new AnswerOrder();
+            var confirmed = new Reply('R', 1, 0, 0);
+            Request probe = new Probe(new byte[16]);
+            probe.MarkSent(TimeSpan.FromSeconds(1), default, 1);
+            order.Take(probe, confirmed);
+            Request note = new Notes().Make(1);
+            note.MarkSent(TimeSpan.FromSeconds(2), default, 2);
+            order.Take(note, confirmed);
+            Assert.That(order.NextDecidedAfter, Is.EqualTo(probe.SentAt));
+        }
+
         private sealed class NoOwner : Session.IOwner
         {
             public string Address => "";

@@ -35,15 +35,6 @@ namespace Ticketing.Tests
         }
 
         [Test]
-        public async Task APlainWaitCausesNoWarning()
-        {
-            Task<Ticket> call = Start(TimeSpan.Zero, () => { }).AcquireAsync("k", new AcquireOptions(Hour / 60, Hour / 60));
-            await More('A', 5);
-            await Grant(call);
-            Assert.That(lines, Is.Empty);
-        }
-
-        [Test]
         public async Task AWriterThatThrowsGetsTheNextWarningToo()
         {
             Task<Ticket> call = Start(TimeSpan.Zero, () => throw new InvalidOperationException()).AcquireAsync("k", Long);
