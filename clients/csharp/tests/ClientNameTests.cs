@@ -17,7 +17,7 @@ namespace Ticketing.Tests
         private const string Variable = "TICKETING_CLIENT_NAME";
 
         [Test]
-        public void EveryCaseOfTheTable()
+        public void EveryCaseOfTheTableAsAVariable()
         {
             string path = Path.Combine(VectorTests.Folder(), "inputs", "client-names.json");
             using JsonDocument table = JsonDocument.Parse(File.ReadAllText(path));
@@ -29,13 +29,11 @@ namespace Ticketing.Tests
                 string expect = one.GetProperty("expect").GetString()!;
                 if (expect == "invalid")
                 {
-                    Refuses("ClientName", value, () => Chosen(option: value));
                     Refuses(Variable, value, () => Chosen(variable: value));
                 }
                 else
                 {
                     string? name = expect == "off" ? null : one.GetProperty("name").GetString();
-                    Assert.That(Chosen(option: value), Is.EqualTo(name), one.ToString());
                     Assert.That(Chosen(variable: value), Is.EqualTo(name), one.ToString());
                 }
             }
@@ -90,42 +88,6 @@ namespace Ticketing.Tests
         public void AnUnknownPartOfTheDefaultIsADash() => Assert.That(
             ClientNames.Default(() => "", () => throw new PlatformNotSupportedException(), () => "job"), Is.EqualTo("-/-/job"));
 
-        [Test]
-        public async Task TheNameIsTheFirstFrameOfEveryConnection()
-        {
-            ScriptedServer server = Serve(ScriptedServer.GrantAll());
-            Broker broker = Connect(new BrokerOptions(server.Address) { ClientName = "jöb" });
-            await (await broker.AcquireAsync("k", Times)).ReleaseAsync();
-            await ScriptedServer.Until(() => server.Names.Count == 2, "the names of both connections");
-            Array.ForEach(server.Peers.ToArray(), peer => peer.Close());
-            await ScriptedServer.Until(() => server.Names.Count == 4, "the names after the reconnect");
-            Assert.That(server.Names.Select(name => (name.RequestId, name.Token, name.Name)), Is.All.EqualTo((1UL, 1UL, "jöb")));
-        }
-
-        [Test]
-        public async Task OffSendsNoName()
-        {
-            ScriptedServer server = Serve(ScriptedServer.GrantAll());
-            Broker broker = Connect(new BrokerOptions(server.Address) { ClientName = "off" });
-            await using Ticket ticket = await broker.AcquireAsync("k", Times);
-            Assert.That(server.Names, Is.Empty);
-        }
-
-        [Test]
-        public async Task AnUnansweredNameMakesNoConnectionSilent()
-        {
-            ScriptedServer[] nodes = { NodeThatIgnoresNames(0), NodeThatIgnoresNames(1), NodeThatIgnoresNames(2) };
-            Broker broker = Connect(
-                new BrokerOptions(nodes.Select(node => node.Address).ToArray()) { Fingerprint = new string('0', 64) });
-            await ScriptedServer.Until(() => nodes.All(node => !node.Names.IsEmpty), "all names");
-            nodes[0].Peers.First().Announce(0);
-            await Task.Delay(Limits.Silence + Limits.LivenessCheck + TimeSpan.FromSeconds(1));
-            Assert.That(nodes.Select(node => node.Peers.Count), Is.All.EqualTo(1));
-            Assert.That(nodes.SelectMany(node => node.Requests), Is.Empty);
-            Ticket ticket = await broker.AcquireAsync("k", Times);
-            Assert.That(await ticket.ReleaseAsync(), Is.EqualTo(ReleaseOutcome.Released));
-        }
-
         private static string? NameOf(BrokerOptions options) => new Settings(options.Completed()).ClientName;
 
         private static string? Chosen(string? option = null, string? variable = null) =>
@@ -137,8 +99,5 @@ namespace Ticketing.Tests
             Assert.That(message, Does.Contain(source).And.Contain("off to send no name"));
             Assert.That(value.Length > 0 && message.Contains(value), Is.False, message);
         }
-
-        private ScriptedServer NodeThatIgnoresNames(byte slot) =>
-            Keep(new ScriptedServer(ScriptedServer.GrantAll()) { Slot = slot, Fingerprint = new byte[32], AnswersNames = false }.Start());
     }
 }

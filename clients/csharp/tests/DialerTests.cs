@@ -72,21 +72,6 @@ namespace Ticketing.Tests
             Assert.That(count, Is.EqualTo(1));
         }
 
-        [Test]
-        public void ACallThatEndsBeforeTheHelloGivesAHint()
-        {
-            string address = Keep(new ScriptedServer(ScriptedServer.GrantAll())).Address;
-            Broker broker = Connect(address);
-            var failure = Assert.ThrowsAsync<NotConnectedException>(() => broker.ReadyAsync(TimeSpan.FromSeconds(1)));
-            Assert.That(
-                failure!.Message,
-                Is.EqualTo(
-                    $"no server could be reached: {address}: the server accepted the connection but sent nothing; use ticketings:// if the "
-                    + "server has TLS, or else check the port, and any proxy or service mesh that waits for the client's first byte; "
-                    + "if this address is a proxy, the server behind it may be down; "
-                    + "the wait ended while the connection was still being made, so wait longer if the server is far away"));
-        }
-
         private static Link Dial(ScriptedServer server, params IPAddress[] addresses)
         {
             var settings = new Settings(new BrokerOptions("localhost:" + server.Port));

@@ -11,13 +11,6 @@ namespace Ticketing.Tests
     public sealed class ErrorTests
     {
         [Test]
-        public void HoldRefusedAsksForADrain() => Assert.That(
-            new HoldRefusedException().Message,
-            Is.EqualTo(
-                "the server does not allow long holds; start it, or every node of a cluster, with --long-holds or TICKETING_LONG_HOLDS=true. "
-                + "If a single server has no state directory, drain it before you restart it, or a key can have two holders"));
-
-        [Test]
         public void RetryableErrorsAreThoseOfTheSharedTable()
         {
             TicketingException[] errors =

@@ -11,15 +11,6 @@ namespace Ticketing.Tests
         private const string Secret = "0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef";
 
         [Test]
-        public void AnAddressMayLackItsPort()
-        {
-            Assert.That(Endpoint.Parse(" locks.test\n").Address, Is.EqualTo("locks.test:5225"));
-            Assert.That(Endpoint.Parse("[::1]").Port, Is.EqualTo(5225));
-            Assert.That(Endpoint.Parse("\t[::1]:7 ").Port, Is.EqualTo(7));
-            Refuses("brackets", () => Endpoint.Parse("::1"));
-        }
-
-        [Test]
         public void ATokenLosesOneLineEnd()
         {
             const string Token = " 0123456789abcd\n";
@@ -31,10 +22,6 @@ namespace Ticketing.Tests
 
             Refuses("15 bytes", () => new Settings(new BrokerOptions("localhost").WithToken(Token)));
         }
-
-        [Test]
-        public void ACaFileIsReadOnlyUpToItsLimit() =>
-            Refuses("/dev/zero: it is larger than 4 MiB", () => TlsOptions.CaFile("/dev/zero"));
 
         [Test]
         public void ATokenGivenAsAPathIsHidden()

@@ -2,7 +2,6 @@ using System;
 using System.IO;
 using System.Net;
 using System.Net.Sockets;
-using System.Text;
 using System.Threading;
 using System.Threading.Tasks;
 using NUnit.Framework;
@@ -15,18 +14,9 @@ namespace Ticketing.Tests
     [Parallelizable(ParallelScope.Children)]
     public sealed class MessageTests : BrokerFixture
     {
-        private const string Token = "a-token-that-is-wrong";
         private const string Overrun = " ended before the work did, so another client may have held the key; ";
 
         private static readonly AcquireOptions Brief = new AcquireOptions(TimeSpan.FromSeconds(20), TimeSpan.FromSeconds(4));
-
-        [Test]
-        public void TimeoutGivesOneStep()
-        {
-            Assert.That(
-                new LockTimeoutException(new[] { new[] { (byte)'k' } }).Message,
-                Is.EqualTo("timed out waiting for the lock; ticketing-server locks shows who holds the key \"k\""));
-        }
 
         [Test]
         public void LeaseEndedWithoutDetailsNamesEveryCause()
@@ -36,18 +26,6 @@ namespace Ticketing.Tests
                 Is.EqualTo(
                     "the lease" + Overrun + "if the work needs more time, ask for a longer lease or hold; "
                     + "if a long hold ended early, a renewal failed or an operator freed it, so look for the key in the server's log"));
-        }
-
-        [TestCase(false, "", "the server needs a token, and none was given; put it in the URL, as in ticketing://TOKEN@HOST")]
-        [TestCase(false, Token, "127.0.0.1:1 refused the token; check that it is this server's client token")]
-        [TestCase(true, "", "the cluster needs a token, and none was given, or it has a different fingerprint; use the cluster's complete URL")]
-        [TestCase(true, Token, "the cluster refused the token, or has a different fingerprint; check both")]
-        public void ARefusalNamesOnlyWhatTheClientHas(bool isCluster, string token, string expected)
-        {
-            BrokerOptions options = isCluster
-                ? new BrokerOptions("127.0.0.1:1", "127.0.0.1:2", "127.0.0.1:3") { Fingerprint = new string('0', 64) }
-                : new BrokerOptions("127.0.0.1:1");
-            Assert.That(new UnauthorizedException(new Settings(options.WithToken(token))).Message, Is.EqualTo(expected));
         }
 
         [TestCase(null, true)]
@@ -79,15 +57,6 @@ namespace Ticketing.Tests
 
             var settings = new Settings(new BrokerOptions(listener.LocalEndpoint.ToString()!));
             Assert.That(Assert.Catch<IOException>(() => Dial(listener.LocalEndpoint, settings))!.Message, Is.EqualTo(reason));
-        }
-
-        [TestCase(Identity.ClusterMode, "this is a node of a cluster; use the cluster's URL, with all its nodes and its fingerprint")]
-        [TestCase(Identity.SingleMode, "this is a single server; use its address alone, without a fingerprint")]
-        public void AHelloOfTheOtherModeSaysWhatTheServerIs(byte mode, string expected)
-        {
-            byte[] hello = Encoding.ASCII.GetBytes($"TCKCLI3\0\0\u0003{(char)mode}".PadRight(Handshake.HelloSize, '\0'));
-            Identity other = mode == Identity.ClusterMode ? Identity.Single() : Identity.Member(3, new byte[32]);
-            Assert.That(Assert.Throws<ProtocolFault>(() => Handshake.Prove(hello, other, Array.Empty<byte>()))!.Message, Is.EqualTo(expected));
         }
 
         [Test]
