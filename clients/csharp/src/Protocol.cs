@@ -17,7 +17,7 @@ namespace Ticketing
             $"the server broke the protocol: {fault}; use a client and a server of the same protocol version");
     }
 
-    internal readonly struct Reply : IEquatable<Reply>
+    internal readonly struct Reply
     {
         internal const byte NoSlot = 255;
         internal const byte CodeBadKey = 1;
@@ -61,13 +61,6 @@ namespace Ticketing
         /// result.
         /// </summary>
         internal bool IsUndecided => Op == ReplyOp.Indeterminate || IsNotLeader;
-
-        public bool Equals(Reply other) =>
-            Op == other.Op && RequestId == other.RequestId && Token == other.Token && Detail == other.Detail;
-
-        public override bool Equals(object? obj) => obj is Reply other && Equals(other);
-
-        public override int GetHashCode() => (Op, RequestId, Token, Detail).GetHashCode();
 
         /// <summary>Whether this reply is a valid answer to a request of the given <see cref="RequestKind"/>.</summary>
         internal bool Answers(char kind)

@@ -1,179 +1,91 @@
 using System;
-using System.Collections.Generic;
-using System.Globalization;
+using System.Buffers.Binary;
 using System.IO;
 using System.Linq;
 using System.Text;
 using System.Text.Json;
+using System.Text.Unicode;
 using NUnit.Framework;
 
 namespace Ticketing.Tests
 {
-    /// <summary>Tests of the golden vectors.</summary>
+    /// <summary>The golden vectors that the conformance scenarios can't replay.</summary>
     [TestFixture]
     public sealed class VectorTests
     {
-        public static IEnumerable<string> Topics() =>
-            Directory.GetFiles(Folder(), "*.json").Select(Path.GetFileNameWithoutExtension).OrderBy(name => name)!;
-
-        [TestCaseSource(nameof(Topics))]
-        public void Topic(string topic)
+        [Test]
+        public void AHelloOfAClusterWithOneVoterIsAccepted()
         {
-            using JsonDocument file = JsonDocument.Parse(File.ReadAllText(Path.Combine(Folder(), topic + ".json")));
-            JsonElement[] cases = file.RootElement.GetProperty("cases").EnumerateArray().ToArray();
-            Assert.That(cases, Has.Length.EqualTo(file.RootElement.GetProperty("case_count").GetInt32()));
-            int run = cases.Count(Check);
-            // This client cannot send an invalid frame.
-            Assert.That(run > 0, Is.EqualTo(topic != "invalid-frame-request"), topic);
-        }
-
-        /// <summary>Returns false if the vector does not apply to a client.</summary>
-        private static bool Check(JsonElement vector)
-        {
-            bool isOk = Text(vector, "expect") == "ok";
-            switch (Text(vector, "direction"))
+            foreach (JsonElement vector in Cases("hello", HasOneVoter))
             {
-                case "request" when isOk:
-                    Assert.That(Encode(vector.GetProperty("fields")), Is.EqualTo(Bytes(vector, "hex")), Text(vector, "id"));
-                    return true;
-                case "request":
-                    return CheckBadKey(vector);
-                case "reply":
-                    CheckReply(vector, isOk);
-                    return true;
-                case "hello":
-                    CheckHello(vector, isOk);
-                    return true;
-                case "proof":
-                    return isOk && CheckProof(vector);
-                case "result":
-                    Assert.That(() => Handshake.CheckVerdict(Bytes(vector, "hex")[0], token: []), Throws.InstanceOf<IOException>());
-                    return true;
-                default:
-                    throw new InvalidDataException("unknown direction");
+                Assert.That(Handshake.Prove(Bytes(vector, "hex"), Identity.Member(1, new byte[32]), []), Has.Length.EqualTo(32));
             }
         }
 
-        private static byte[] Encode(JsonElement fields)
+        [Test]
+        public void TheProofForAClusterWithOneVoter()
         {
-            byte[][] keys = fields.TryGetProperty("key_hex", out _)
-                ? new[] { Bytes(fields, "key_hex") }
-                : fields.GetProperty("keys_hex").EnumerateArray().Select(key => Hex(key.GetString())).ToArray();
-            ulong requestId = Number(fields, "request_id");
-            var room = new byte[Protocol.FrameSizeMax];
-            int size = Text(fields, "op") == "A" || Text(fields, "op") == "S"
-                ? Protocol.Acquire(room, requestId, (byte)Number(fields, "wait"), (byte)Number(fields, "lease"), keys)
-                : Protocol.Release(room, requestId, Number(fields, "token"), keys);
-            return room[..size];
-        }
-
-        private static bool CheckBadKey(JsonElement vector)
-        {
-            if (!vector.TryGetProperty("fields", out JsonElement fields)
-                || !fields.TryGetProperty("key_hex", out _)
-                || !vector.TryGetProperty("code", out JsonElement code)
-                || code.ToString() != "1")
+            foreach (JsonElement vector in Cases("proof", HasOneVoter))
             {
-                return false;
-            }
-
-            string key = Encoding.UTF8.GetString(Bytes(fields, "key_hex"));
-            if (key.Contains('\ufffd'))
-            {
-                // A string cannot contain invalid UTF-8.
-                return false;
-            }
-
-            Assert.Throws<InvalidInputException>(() => Keys.Checked(key), Text(vector, "id"));
-            return true;
-        }
-
-        private static void CheckReply(JsonElement vector, bool isOk)
-        {
-            byte[] bytes = Bytes(vector, "hex");
-            int voters = vector.GetProperty("voter_count").GetInt32();
-            string id = Text(vector, "id");
-            if (isOk)
-            {
-                Assert.That(Protocol.Decode(bytes, voters, out Reply reply), Is.EqualTo(bytes.Length), id);
-                Assert.That(reply, Is.EqualTo(ExpectedReply(vector.GetProperty("fields"))), id);
-                for (int cut = 0; cut < bytes.Length; cut++)
-                {
-                    Assert.That(Protocol.Decode(bytes.AsSpan(0, cut), voters, out _), Is.Zero, id);
-                }
-            }
-            else if (Text(vector, "layer") == "correlation")
-            {
-                Assert.That(IsUncorrelated(vector, bytes, voters), id);
-            }
-            else
-            {
-                Assert.Throws<ProtocolFault>(() => Protocol.Decode(bytes, voters, out _), id);
+                JsonElement fields = vector.GetProperty("fields");
+                byte[] hello = [.. "TCKCLI3\0"u8, 0, 3, Identity.ClusterMode, 0, .. Bytes(fields, "nonce_hex")];
+                byte[] proof = Handshake.Prove(hello, Identity.Member(1, Bytes(fields, "fingerprint_hex")), Bytes(fields, "token_hex"));
+                Assert.That(proof, Is.EqualTo(Bytes(vector, "hex")), Text(vector, "id"));
             }
         }
 
-        private static Reply ExpectedReply(JsonElement fields)
+        [Test]
+        public void ASlotOutsideAClusterWithOneVoterIsRefused()
         {
-            ulong Optional(string name) => fields.TryGetProperty(name, out _) ? Number(fields, name) : 0;
-            byte detail = (byte)(fields.TryGetProperty("slot", out _) ? Optional("slot") : Optional("code"));
-            return new Reply(Text(fields, "op")[0], Optional("request_id"), Optional("token"), detail);
-        }
-
-        private static bool IsUncorrelated(JsonElement vector, byte[] bytes, int voters)
-        {
-            var waiting = new Dictionary<ulong, char>();
-            if (vector.TryGetProperty("requests_hex", out JsonElement requests))
+            foreach (JsonElement vector in Cases("invalid-value-reply", HasOneVoter))
             {
-                foreach (byte[] frame in requests.EnumerateArray().Select(request => Hex(request.GetString())))
-                {
-                    ulong requestId = System.Buffers.Binary.BinaryPrimitives.ReadUInt64BigEndian(frame.AsSpan(3));
-                    waiting.Add(requestId, (char)frame[0]);
-                }
-            }
-
-            for (int used = 0; used < bytes.Length;)
-            {
-                used += Protocol.Decode(bytes.AsSpan(used), voters, out Reply reply);
-                if (!waiting.TryGetValue(reply.RequestId, out char kind) || !reply.Answers(kind))
-                {
-                    return true;
-                }
-
-                waiting.Remove(reply.RequestId);
-            }
-
-            return false;
-        }
-
-        private static void CheckHello(JsonElement vector, bool isOk)
-        {
-            Identity expected = Text(vector, "mode") == "single"
-                ? Identity.Single()
-                : Identity.Member(vector.GetProperty("voter_count").GetInt32(), new byte[32]);
-            byte[] hello = Bytes(vector, "hex");
-            if (isOk)
-            {
-                Assert.That(Handshake.Prove(hello, expected, Array.Empty<byte>()), Has.Length.EqualTo(32));
-            }
-            else
-            {
-                Assert.Throws<ProtocolFault>(() => Handshake.Prove(hello, expected, Array.Empty<byte>()), Text(vector, "id"));
+                Assert.Throws<ProtocolFault>(() => Protocol.Decode(Bytes(vector, "hex"), 1, out _), Text(vector, "id"));
             }
         }
 
-        private static bool CheckProof(JsonElement vector)
+        [Test]
+        public void AnUnknownVerdictIsRefused()
         {
-            JsonElement fields = vector.GetProperty("fields");
-            byte mode = (byte)(Text(vector, "mode") == "single" ? 0 : 1);
-            byte slot = (byte)Number(fields, "slot");
-            byte[] hello = Encoding.ASCII.GetBytes("TCKCLI3\0")
-                .Concat(new byte[] { 0, (byte)Number(fields, "version"), mode, slot })
-                .Concat(Bytes(fields, "nonce_hex"))
-                .ToArray();
-            Identity expected = Identity.Member(mode == 0 ? 0 : slot + 1, Bytes(fields, "fingerprint_hex"));
-            byte[] proof = Handshake.Prove(hello, expected, Bytes(fields, "token_hex"));
-            Assert.That(proof, Is.EqualTo(Bytes(vector, "hex")), Text(vector, "id"));
-            return true;
+            foreach (JsonElement vector in Cases("invalid-proof", one => Text(one, "direction") == "result"))
+            {
+                Assert.That(() => Handshake.CheckVerdict(Bytes(vector, "hex")[0], token: []), Throws.InstanceOf<IOException>());
+            }
+        }
+
+        [Test]
+        public void TheKeysOfInvalidReleasesAreRefused()
+        {
+            static bool HasBadKey(JsonElement one) => Text(one.GetProperty("fields"), "op") == "R" && Text(one, "code") == "1";
+
+            // A string cannot contain invalid UTF-8.
+            var keys = Cases("invalid-value-request", HasBadKey).Select(one => Bytes(one.GetProperty("fields"), "key_hex"));
+            foreach (byte[] key in keys.Where(key => Utf8.IsValid(key)))
+            {
+                Assert.Throws<InvalidInputException>(() => Keys.Checked(Encoding.UTF8.GetString(key)));
+            }
+        }
+
+        /// <summary>The scenarios replace the vectors' request IDs, because a large ID takes 2^32 requests.</summary>
+        [Test]
+        public void ARequestIdHas64Bits()
+        {
+            const ulong Id = 0xf1f2_f3f4_f5f6_f7f8;
+            byte[] id = Convert.FromHexString("f1f2f3f4f5f6f7f8");
+            var frame = new byte[Protocol.FrameSizeMax];
+            Protocol.Acquire(frame, Id, 1, 30, [[(byte)'k']]);
+            Assert.That(frame[3..11], Is.EqualTo(id));
+
+            Protocol.Decode([(byte)'T', 0, 8, .. id], 0, out Reply reply);
+            Assert.That(reply.RequestId, Is.EqualTo(Id));
+        }
+
+        [Test]
+        public void AReplyWithHalfOfItsRequestsIdAnswersNoRequest()
+        {
+            JsonElement vector = Cases("invalid-correlation", one => Text(one, "id") == "invalid-correlation-004").Single();
+            byte[] request = Convert.FromHexString(vector.GetProperty("requests_hex")[0].GetString()!);
+            Assert.That(Protocol.Decode(Bytes(vector, "hex"), 0, out Reply reply), Is.Positive);
+            Assert.That(reply.RequestId, Is.Not.EqualTo(BinaryPrimitives.ReadUInt64BigEndian(request.AsSpan(3))));
         }
 
         /// <summary>Returns the repository's folder of vectors.</summary>
@@ -188,16 +100,18 @@ namespace Ticketing.Tests
             return Path.Combine(folder ?? throw new DirectoryNotFoundException("vectors"), "vectors");
         }
 
+        private static JsonElement[] Cases(string topic, Func<JsonElement, bool> isWanted)
+        {
+            using JsonDocument file = JsonDocument.Parse(File.ReadAllText(Path.Combine(Folder(), topic + ".json")));
+            JsonElement[] cases = file.RootElement.GetProperty("cases").Clone().EnumerateArray().Where(isWanted).ToArray();
+            Assert.That(cases, Is.Not.Empty);
+            return cases;
+        }
+
+        private static bool HasOneVoter(JsonElement vector) => vector.GetProperty("voter_count").GetInt32() == 1;
+
         private static string Text(JsonElement element, string name) => element.GetProperty(name).GetString()!;
 
-        private static ulong Number(JsonElement element, string name) =>
-            ulong.Parse(Text(element, name), CultureInfo.InvariantCulture);
-
-        private static byte[] Bytes(JsonElement element, string name) => Hex(Text(element, name));
-
-        private static byte[] Hex(string? hex) =>
-            Enumerable.Range(0, hex!.Length / 2)
-                .Select(index => byte.Parse(hex.Substring(2 * index, 2), NumberStyles.HexNumber, CultureInfo.InvariantCulture))
-                .ToArray();
+        private static byte[] Bytes(JsonElement element, string name) => Convert.FromHexString(Text(element, name));
     }
 }
