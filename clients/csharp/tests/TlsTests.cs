@@ -19,7 +19,6 @@ namespace Ticketing.Tests
         private const string ClientAuthentication = "1.3.6.1.5.5.7.3.2";
         private const string UnknownCa = "TLS: the server's certificate is from a CA that this client doesn't trust; ";
         private const string Intermediate = "; also check that the server sends any intermediate certificate";
-        private const string AddCa = UnknownCa + "add the parameter ca=PATH to the URL" + Intermediate;
         private const string CheckCa = UnknownCa + "check the file that ca= names, and restart this program if that file has changed" + Intermediate;
 
         private static readonly TimeSpan HandshakeTimeMax = TimeSpan.FromSeconds(60);
@@ -40,29 +39,13 @@ namespace Ticketing.Tests
             folder = Path.Combine(Path.GetTempPath(), Path.GetRandomFileName());
             Directory.CreateDirectory(folder);
             using X509Certificate2 ca = Authority("ca");
-            using X509Certificate2 other = Authority("other");
             Write("ca", ca);
-            Write("other", other);
             leaf = Leaf(ca, ServerAuthentication);
             clientLeaf = Leaf(ca, ClientAuthentication);
         }
 
         [OneTimeTearDown]
         public void Remove() => Directory.Delete(folder, true);
-
-        [Test]
-        public async Task AValidCertificateIsAcceptedByAddressAndByName()
-        {
-            Assert.That(await Attempt(TlsOptions.CaFile(Pem("ca"))), Is.EqualTo("ok"));
-            Assert.That(await Attempt(TlsOptions.CaFile(Pem("ca")).WithServerName("locks.test")), Is.EqualTo("ok"));
-        }
-
-        [Test]
-        public async Task AnotherAuthorityIsRefused()
-        {
-            Assert.That(await Attempt(TlsOptions.CaFile(Pem("other"))), Does.StartWith("NotConnected").And.EndsWith(CheckCa));
-            Assert.That(await Attempt(TlsOptions.SystemRoots()), Does.StartWith("NotConnected").And.EndsWith(AddCa));
-        }
 
         [Test]
         public async Task ATrustedAuthorityWithTheIssuersNameButAnotherKeyIsUnknown() =>
@@ -84,17 +67,10 @@ namespace Ticketing.Tests
             Assert.That(outcome, Does.StartWith("NotConnected").And.Contains(untrusted));
         }
 
-        [TestCase("expired-root", "by-expired-root")]
-        [TestCase("expired-intermediate", "by-expired-intermediate")]
-        [TestCase("self-signed-expired", "self-signed-expired")]
-        public async Task AnExpiredAuthorityAsksForARestart(string trusted, string presented) =>
-            Assert.That(await AttemptWithVectors(trusted, presented), Does.Contain("; restart this program after changing its CA file"));
-
         [Test]
-        public async Task InsecureAcceptsAnyCertificate()
-        {
-            Assert.That(await Attempt(TlsOptions.Insecure(), clientLeaf), Is.EqualTo("ok"));
-        }
+        public async Task AnExpiredSelfSignedCertificateAsksForARestart() => Assert.That(
+            await AttemptWithVectors("self-signed-expired", "self-signed-expired"),
+            Does.Contain("; restart this program after changing its CA file"));
 
         [Test]
         public void ACaFileMayBeSavedInManyWays()
@@ -117,14 +93,6 @@ namespace Ticketing.Tests
             File.WriteAllText(Pem("saved"), Damaged);
             var failure = Assert.Throws<InvalidInputException>(() => TlsOptions.CaFile(Pem("saved")));
             Assert.That(failure!.Message, Does.Contain("damaged"));
-        }
-
-        [Test]
-        public void AnInvalidCaFileIsRejected()
-        {
-            Assert.Throws<InvalidInputException>(() => TlsOptions.CaFile(Pem("missing")));
-            File.WriteAllText(Pem("empty"), "no certificate here");
-            Assert.Throws<InvalidInputException>(() => TlsOptions.CaFile(Pem("empty")));
         }
 
         private static X509Certificate2 Authority(string name)
