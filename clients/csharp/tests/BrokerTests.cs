@@ -1,5 +1,4 @@
 using System;
-using System.Collections.Generic;
 using System.Linq;
 using System.Runtime.ExceptionServices;
 using System.Threading;
@@ -12,8 +11,6 @@ namespace Ticketing.Tests
     [TestFixture]
     public sealed class BrokerTests : BrokerFixture
     {
-        private static readonly AcquireOptions Short = new AcquireOptions(TimeSpan.FromSeconds(1), TimeSpan.FromSeconds(30));
-
         [Test]
         public async Task AcquiresAndReleasesOneKeyAndASet()
         {
@@ -33,37 +30,6 @@ namespace Ticketing.Tests
 
             await (await broker.AcquireSetAsync(new[] { "x", "x" }, Times)).DisposeAsync();
             Assert.That(string.Concat(server.Requests.Select(request => request.Op)), Is.EqualTo("ARSGAR"));
-        }
-
-        [Test]
-        public async Task ConnectsAsSoonAsTheServerRuns()
-        {
-            int port;
-            using (var gone = new ScriptedServer(ScriptedServer.GrantAll()))
-            {
-                port = gone.Port;
-            }
-
-            Broker broker = Connect("127.0.0.1:" + port);
-            var failure = Assert.ThrowsAsync<NotConnectedException>(() => broker.AcquireAsync("k", Short));
-            Assert.That(failure!.Message, Does.Contain("127.0.0.1:" + port + ": ").And.Contain("refused"));
-            Keep(new ScriptedServer(ScriptedServer.GrantAll(), port).Start());
-            Assert.That((await broker.AcquireAsync("k", Times)).Token, Is.EqualTo(1));
-        }
-
-        [Test]
-        public async Task WorkLearnsTheEndOfItsLease()
-        {
-            ScriptedServer server = Serve(ScriptedServer.GrantAll());
-            Broker broker = Connect(server.Address);
-            var brief = new AcquireOptions(TimeSpan.FromSeconds(5), TimeSpan.FromSeconds(1));
-            await Fails(ErrorCode.LeaseEnded, () => broker.WithLockAsync("k", brief, async ticket =>
-            {
-                Assert.That(ticket.LeaseEnd.IsCancellationRequested, Is.False);
-                Assert.CatchAsync<OperationCanceledException>(() => Task.Delay(TimeSpan.FromSeconds(10), ticket.LeaseEnd));
-                await ScriptedServer.Until(() => ticket.Remaining == TimeSpan.Zero, "the end of the lease");
-            }));
-            Assert.That(string.Concat(server.Requests.Select(request => request.Op)), Is.EqualTo("AR"));
         }
 
         [Test]

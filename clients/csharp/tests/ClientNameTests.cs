@@ -4,7 +4,6 @@ using System.IO;
 using System.Linq;
 using System.Net;
 using System.Text.Json;
-using System.Threading.Tasks;
 using NUnit.Framework;
 
 namespace Ticketing.Tests
@@ -12,7 +11,7 @@ namespace Ticketing.Tests
     /// <summary>Tests of the name that a broker tells its servers.</summary>
     [TestFixture]
     [NonParallelizable]
-    public sealed class ClientNameTests : BrokerFixture
+    public sealed class ClientNameTests
     {
         private const string Variable = "TICKETING_CLIENT_NAME";
 

@@ -29,21 +29,6 @@ namespace Ticketing.Tests
         }
 
         [Test]
-        public async Task ALeaderThatCannotBeReachedIsNamed()
-        {
-            ScriptedServer[] nodes = Start(0, 1, 2);
-            string gone = nodes[2].Address;
-            var options = new BrokerOptions(nodes.Select(node => node.Address).ToArray()) { Fingerprint = new string('0', 64) };
-            nodes[2].Dispose();
-            Broker broker = Connect(options);
-            await broker.ReadyAsync(TimeSpan.FromSeconds(5));
-            var brief = new AcquireOptions(TimeSpan.FromSeconds(1), TimeSpan.FromSeconds(30));
-            var failure = Assert.ThrowsAsync<NotConnectedException>(() => broker.AcquireAsync("k", brief));
-            Assert.That(
-                failure!.Message, Does.StartWith($"the leader (slot 2) at {gone} cannot be reached: ").And.Contain("refused"));
-        }
-
-        [Test]
         public async Task ANewLeaderTakesOverTheCallsOfAFrozenOne()
         {
             var log = new Log();

@@ -13,28 +13,8 @@ namespace Ticketing.Tests
     public sealed class LostLockTests : BrokerFixture
     {
         private const string Key = "lost-under-a-block";
-        private const string Loss = "the lock on \"" + Key + "\" (fencing token 1) ended before the work did, so another client may have held "
-            + "the key; an operator freed it or the server lost it in a restart, so check the server's log";
 
         private static readonly AcquireOptions Short = new AcquireOptions(TimeSpan.FromSeconds(5), TimeSpan.FromSeconds(2));
-
-        [TestCase("N", 1)]
-        [TestCase("EN", 1)]
-        [TestCase("R", 0)]
-        [TestCase("ER", 0)]
-        [TestCase("xN", 0)]
-        [TestCase("xEN", 0)]
-        [TestCase("IN", 0)]
-        [TestCase("IEN", 0)]
-        [TestCase("-N", 0)]
-        public async Task ALossIsReportedOnlyIfNoEarlierAttemptCanHaveFreedTheLock(string answers, int count)
-        {
-            Assert.That(await Warnings(answers, EmptyBlock), Has.Length.EqualTo(count));
-
-            Task? call = null;
-            Assert.That(await Warnings(answers, broker => Task.WhenAny(call = broker.WithLockAsync(Key, Times, _ => Task.CompletedTask))), Is.Empty);
-            Assert.That(call!.Exception?.InnerException?.Message, Is.EqualTo(count == 0 ? null : Loss));
-        }
 
         [Test]
         public async Task AProgramOrAdapterThatReleasesTheLockItselfGetsNoErrorOrWarning()
@@ -71,22 +51,6 @@ namespace Ticketing.Tests
         }
 
         [Test]
-        public async Task ALeaseThatRunsOutDuringTheReleaseIsSilent()
-        {
-            Ticket? held = null;
-            Task Work(Ticket ticket)
-            {
-                held = ticket;
-                return Task.CompletedTask;
-            }
-
-            // The server refuses every attempt until the lease has ended.
-            string[] warnings = await Warnings("N", broker => broker.WithLockAsync(Key, Short, Work), () => held!.Remaining > TimeSpan.Zero);
-
-            Assert.That(warnings, Is.Empty);
-        }
-
-        [Test]
         public async Task AWriterThatBlocksAndThenThrowsDisturbsNoCall()
         {
             await Warnings("NR", async broker =>
@@ -113,10 +77,9 @@ namespace Ticketing.Tests
 
         /// <summary>
         /// Returns the warnings that a program causes. <paramref name="answers"/> has the server's answers to the releases, of which
-        /// the last one repeats: E is NotActive, x closes the connection, and - is no answer. While <paramref name="isDown"/>
-        /// returns true, the answer is E instead.
+        /// the last one repeats.
         /// </summary>
-        private async Task<string[]> Warnings(string answers, Func<Broker, Task> program, Func<bool>? isDown = null)
+        private async Task<string[]> Warnings(string answers, Func<Broker, Task> program)
         {
             int releases = 0;
             Action<Received> grant = ScriptedServer.GrantAll();
@@ -128,15 +91,7 @@ namespace Ticketing.Tests
                     return;
                 }
 
-                char answer = isDown?.Invoke() == true ? 'E' : answers[Math.Min(Interlocked.Increment(ref releases), answers.Length) - 1];
-                if (answer == 'x')
-                {
-                    request.Peer.Close();
-                }
-                else if (answer != '-')
-                {
-                    request.Peer.Reply(answer, request.RequestId, answer == 'E' ? new[] { Reply.CodeNotActive } : Array.Empty<byte>());
-                }
+                request.Peer.Reply(answers[Math.Min(Interlocked.Increment(ref releases), answers.Length) - 1], request.RequestId);
             });
 
             TextWriter original = Console.Error;

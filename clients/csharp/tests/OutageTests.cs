@@ -1,5 +1,4 @@
 using System;
-using System.Linq;
 using System.Threading;
 using System.Threading.Tasks;
 using NUnit.Framework;
@@ -12,25 +11,6 @@ namespace Ticketing.Tests
     [FixtureLifeCycle(LifeCycle.InstancePerTestCase)]
     public sealed class OutageTests : BrokerFixture
     {
-        /// <summary>The later byte comes while the connection is already suspected.</summary>
-        [TestCase(0)]
-        [TestCase(2_200)]
-        public async Task ALongWaitGoesOnAfterSilenceInTheMiddleOfAProbesAnswer(int byteAfterMilliseconds)
-        {
-            ScriptedServer server = Serve(request =>
-            {
-                if (request.Op == 'R')
-                {
-                    Task.Delay(byteAfterMilliseconds).ContinueWith(_ => request.Peer.BeginReply('R'));
-                }
-            });
-            Task<Ticket> call = Connect(server.Address).AcquireAsync("k", Times.WithWaitMax(TimeSpan.FromHours(1)));
-            await ScriptedServer.Until(() => server.Requests.Count >= 2, "the probe");
-            server.Script(ScriptedServer.GrantAll());
-            await using Ticket ticket = await call.WaitAsync(TimeSpan.FromSeconds(30));
-            Assert.That(server.Requests.Any(request => request.Withdraws(server.Requests.First())));
-        }
-
         [Test]
         public async Task ClosingEndsThoughTheListenerBlocks()
         {

@@ -39,17 +39,13 @@ namespace Ticketing.Tests
 
         internal bool IsNote => Op == 'R' && body[16] == ' ';
 
-        /// <summary>The client's name, or <c>null</c> if this is another request.</summary>
-        internal string? Name => Op == 'R' && body[16] == '\n' ? Encoding.UTF8.GetString(body.AsSpan(17)) : null;
+        internal bool IsName => Op == 'R' && body[16] == '\n';
 
         /// <summary>The wait of an <c>A</c>, in seconds.</summary>
         internal byte Wait => body[8];
 
         /// <summary>The key of an <c>A</c>.</summary>
         internal string Key => Encoding.UTF8.GetString(body, 10, body.Length - 10);
-
-        /// <summary>The time at which a note was sent. Its token is the time of the first sending.</summary>
-        internal ulong NoteTime => BinaryPrimitives.ReadUInt64BigEndian(body.AsSpan(17));
 
         /// <summary>Whether this is the withdrawal of that acquire.</summary>
         internal bool Withdraws(Received acquire)
@@ -89,8 +85,6 @@ namespace Ticketing.Tests
             stream.Write(frame, 0, frame.Length);
         }
 
-        internal void BeginReply(char op) => stream.WriteByte((byte)op);
-
         internal void Announce(byte leader) => stream.Write(new byte[] { (byte)'L', 0, 1, leader });
 
         internal void Grant(Received request, ulong token)
@@ -113,10 +107,10 @@ namespace Ticketing.Tests
         private readonly TcpListener listener;
         private volatile Action<Received> script;
 
-        internal ScriptedServer(Action<Received> script, int port = 0)
+        internal ScriptedServer(Action<Received> script)
         {
             this.script = script;
-            listener = new TcpListener(IPAddress.Loopback, port);
+            listener = new TcpListener(IPAddress.Loopback, 0);
             listener.Start();
         }
 
@@ -124,9 +118,6 @@ namespace Ticketing.Tests
 
         /// <summary>These are no <see cref="Requests"/>, and the server answers them itself.</summary>
         internal ConcurrentQueue<Received> Notes { get; } = new ConcurrentQueue<Received>();
-
-        /// <summary>The frames with the client's name, which are no <see cref="Requests"/> either.</summary>
-        internal ConcurrentQueue<Received> Names { get; } = new ConcurrentQueue<Received>();
 
         internal bool AnswersNames { get; set; } = true;
 
@@ -252,14 +243,13 @@ namespace Ticketing.Tests
                 {
                     byte[] head = await Read(stream, 3);
                     var request = new Received(peer, (char)head[0], await Read(stream, (head[1] << 8) | head[2]));
-                    if (request.Name != null)
+                    if (request.IsName)
                     {
                         if (AnswersNames)
                         {
                             peer.Reply('E', request.RequestId, 1);
                         }
 
-                        Names.Enqueue(request);
                         continue;
                     }
 
