@@ -149,7 +149,7 @@ var known = map[string]string{
 	"acquire":     " broker key wait_ms lease budget_ms hold_max wait_max_ms drop explain ",
 	"acquire-set": " broker keys wait_ms lease budget_ms hold_max wait_max_ms explain ",
 	"cancel":      " target ",
-	"release":     " ticket ",
+	"release":     " ticket explain ",
 	"lease-end":   " ticket ",
 	"remaining":   " ticket ",
 	"events":      " broker ",
@@ -424,7 +424,7 @@ func (d *driver) release(tag string, options map[string]string) {
 	case errors.Is(err, ticketing.ErrNotHeld):
 		d.print("%s not-held", tag)
 	default:
-		d.fail(tag, err)
+		d.explain(tag, options, err)
 	}
 }
 
