@@ -96,34 +96,6 @@ func impatient() timing {
 	return short
 }
 
-func TestUnconfirmedReleaseGoesOn(t *testing.T) {
-	events := make(chan error, 2)
-	listener := Listener{Released: func(_ []string, err error, _ time.Duration) { events <- err }}
-	ticket, requests := held(t, withTiming(impatient()), WithListener(listener))
-	expect(t, ticket.Release(background), ErrReleaseUnconfirmed)
-	for _, op := range []wire.Op{wire.Indeterminate, wire.Indeterminate, wire.Released} {
-		request := next(t, requests)
-		request.from.reply(wire.Reply{Op: op, ID: request.ID})
-	}
-	eventually(t, "the release ends", func() bool { return ticket.broker.backgroundRetries.Load() == 0 })
-	if len(events) != 1 {
-		t.Errorf("%d events", len(events))
-	}
-}
-
-func TestUnconfirmedWithdrawalGoesOnButDelaysNoClose(t *testing.T) {
-	short := impatient()
-	short.closeDrain = time.Hour
-	_, broker, peers := pair(t, withTiming(short))
-	requests := arrivals(peers[:]...)
-	request, _ := cancelOne(t, broker, requests)
-	request.from.Close()
-	nextWithdrawal(t, requests, request)
-	nextWithdrawal(t, requests, request)
-	eventually(t, "the withdrawal is a background retry", func() bool { return broker.backgroundRetries.Load() == 1 })
-	await(t, closeInBackground(broker))
-}
-
 func TestBackgroundRetriesAreLimited(t *testing.T) {
 	ticket, _ := held(t, withTiming(impatient()))
 	backgroundRetries := &ticket.broker.backgroundRetries

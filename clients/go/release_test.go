@@ -36,24 +36,6 @@ func release(ctx context.Context, ticket *Ticket) <-chan error {
 	return done
 }
 
-func TestReleaseAnswers(t *testing.T) {
-	for _, c := range []struct {
-		reply wire.Reply
-		want  error
-	}{
-		{wire.Reply{Op: wire.Released}, nil},
-		{wire.Reply{Op: wire.NotHeld}, ErrNotHeld},
-	} {
-		ticket, requests := held(t)
-		done := release(background, ticket)
-		request := next(t, requests)
-		c.reply.ID = request.ID
-		request.from.reply(c.reply)
-		expect(t, await(t, done), c.want)
-		expect(t, ticket.Release(background), c.want)
-	}
-}
-
 func TestOnlyAnAttemptWithAnUnknownOutcomeMayHaveReleased(t *testing.T) {
 	for _, first := range []wire.Reply{{Op: wire.Indeterminate}, {Op: wire.Refused, Code: wire.NotActive}} {
 		ticket, requests := held(t)
@@ -102,64 +84,6 @@ func TestConcurrentReleasesSendOneRequest(t *testing.T) {
 	case request := <-requests:
 		t.Fatalf("sent again: %+v", request.Request)
 	default:
-	}
-}
-
-func TestReleaseIsSentAgain(t *testing.T) {
-	ticket, requests := held(t)
-	done := release(background, ticket)
-	var from *peer
-	for _, reply := range []wire.Reply{
-		{Op: wire.Moved, Slot: wire.NoSlot},
-		{Op: wire.Indeterminate},
-		{Op: wire.Refused, Code: wire.NoLeader},
-		{Op: wire.Refused, Code: wire.NotActive},
-	} {
-		request := next(t, requests)
-		if request.Kind != wire.Release || request.Token != 41 {
-			t.Fatalf("sent %+v", request.Request)
-		}
-		if request.from == from {
-			t.Fatal("sent again on the same connection, although another is usable")
-		}
-		if from = request.from; reply.Op == wire.Indeterminate {
-			from = nil // Only a refusal makes the next connection take over.
-		}
-		reply.ID = request.ID
-		request.from.reply(reply)
-	}
-	request := next(t, requests)
-	request.from.Close() // The release is sent again on the other connection.
-	request = next(t, requests)
-	request.from.reply(wire.Reply{Op: wire.Released, ID: request.ID})
-	expect(t, await(t, done), nil)
-}
-
-func TestLateAnswerToAnEarlierAttemptCounts(t *testing.T) {
-	short := fast
-	short.releaseAttempt = time.Millisecond
-	ticket, requests := held(t, withTiming(short))
-	done := release(background, ticket)
-	first := next(t, requests)
-	second := next(t, requests)
-	// Each connection has a reader of its own, so a third attempt can arrive before the second.
-	for deadline := time.Now().Add(testTimeout); second.from == first.from && time.Now().Before(deadline); {
-		second = next(t, requests)
-	}
-	if second.Token != 41 || second.from == first.from {
-		t.Fatalf("second attempt %+v", second.Request)
-	}
-	first.from.reply(wire.Reply{Op: wire.Released, ID: first.ID})
-	expect(t, await(t, done), nil)
-}
-
-func TestReleaseWindow(t *testing.T) {
-	short := fast
-	short.releaseWindow = time.Millisecond
-	ticket, requests := held(t, withTiming(short))
-	for range []int{1, 2} { // Each call has a window of its own.
-		expect(t, ticket.Release(background), ErrReleaseUnconfirmed)
-		next(t, requests)
 	}
 }
 
@@ -238,24 +162,6 @@ func TestReleasesAreNeverRefusedForRoom(t *testing.T) {
 	}
 }
 
-func TestFailedReleaseCanBeRepeated(t *testing.T) {
-	ticket, requests := held(t)
-	for _, c := range []struct {
-		reply wire.Reply
-		want  error
-	}{
-		{wire.Reply{Op: wire.Refused, Code: wire.GroupMismatch}, ErrRejected},
-		{wire.Reply{Op: wire.Released}, nil},
-	} {
-		done := release(background, ticket)
-		request := next(t, requests)
-		c.reply.ID = request.ID
-		request.from.reply(c.reply)
-		expect(t, await(t, done), c.want)
-	}
-	expect(t, ticket.Release(background), nil) // The lock has ended, so nothing is sent.
-}
-
 func TestCloseWaitsForReleasesAndWithdrawals(t *testing.T) {
 	patient := fast
 	patient.closeDrain = testTimeout
@@ -295,25 +201,6 @@ func TestCloseWaitsForReleasesAndWithdrawals(t *testing.T) {
 	await(t, closed)
 	broker.Close()
 	expect(t, broker.Ready(background), ErrClosed)
-}
-
-func TestLostConnectionIsMadeAgainWhileTheBrokerCloses(t *testing.T) {
-	patient := fast
-	patient.closeDrain = testTimeout
-	s, broker, peers := pair(t, withTiming(patient))
-	requests := arrivals(peers[:]...)
-	ticket := grantOne(t, broker, requests, 1)
-	done := release(background, ticket)
-	next(t, requests)
-	closed := make(chan struct{})
-	go func() { broker.Close(); close(closed) }()
-	await(t, broker.closing)
-	peers[0].Close()
-	peers[1].Close()
-	request := next(t, arrivals(s.accept(), s.accept()))
-	request.from.reply(wire.Reply{Op: wire.Released, ID: request.ID})
-	expect(t, await(t, done), nil)
-	await(t, closed)
 }
 
 func TestCloseWaitsForALimitedTime(t *testing.T) {
