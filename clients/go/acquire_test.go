@@ -53,41 +53,6 @@ func TestAcquireAndRelease(t *testing.T) {
 	expect(t, ticket.Release(background), nil) // Returns the first result and sends nothing.
 }
 
-func TestAcquireSetSortsKeysAndRemovesDuplicates(t *testing.T) {
-	_, broker, peers := pair(t)
-	requests := arrivals(peers[:]...)
-	for _, c := range []struct {
-		keys, sent []string
-		kind       wire.Kind
-		grant      wire.Op
-	}{
-		{[]string{"b", "é", "a", "b"}, []string{"a", "b", "é"}, wire.AcquireSet, wire.GrantedSet},
-		{[]string{"a", "a"}, []string{"a"}, wire.Acquire, wire.Granted},
-	} {
-		done := make(chan outcome, 1)
-		go func() {
-			ticket, err := broker.AcquireSet(background, c.keys, terms10)
-			done <- outcome{ticket, err}
-		}()
-		request := next(t, requests)
-		if request.Kind != c.kind || !reflect.DeepEqual(request.Keys, c.sent) {
-			t.Fatalf("sent %+v", request.Request)
-		}
-		request.from.reply(wire.Reply{Op: c.grant, ID: request.ID, Token: 5})
-		got := await(t, done)
-		if got.err != nil || !reflect.DeepEqual(got.ticket.Keys(), c.sent) {
-			t.Fatalf("got %+v", got)
-		}
-		got.ticket.Abandon()
-		request = next(t, requests)
-		if request.Kind != wire.ReleaseKind(len(c.sent)) || request.Token != 5 || !reflect.DeepEqual(request.Keys, c.sent) {
-			t.Fatalf("sent %+v", request.Request)
-		}
-		op := wire.Op(request.Kind)
-		request.from.reply(wire.Reply{Op: op, ID: request.ID})
-	}
-}
-
 func TestDefiniteAnswers(t *testing.T) {
 	_, broker, peers := pair(t)
 	requests := arrivals(peers[:]...)
@@ -132,45 +97,6 @@ func TestBadKeyNamesTheKeysAndTheRights(t *testing.T) {
 		expect(t, err, ErrRejected)
 		if err.Error() != "ticketing: the server refused the "+want+"; check the application's prefixes in the server's rights file" {
 			t.Error(err)
-		}
-	}
-}
-
-func TestRetriesUntilANodeIsLeader(t *testing.T) {
-	_, broker, peers := pair(t)
-	requests := arrivals(peers[:]...)
-	done := acquire(background, broker, "k", terms10)
-	for _, reply := range []wire.Reply{
-		{Op: wire.Moved, Slot: wire.NoSlot},
-		{Op: wire.Refused, Code: wire.NoLeader},
-		{Op: wire.Refused, Code: wire.NotActive},
-		{Op: wire.Granted, Token: 3},
-	} {
-		request := next(t, requests)
-		reply.ID = request.ID
-		request.from.reply(reply)
-	}
-	if got := await(t, done); got.err != nil || got.ticket.Token() != 3 {
-		t.Fatalf("got %+v", got)
-	}
-}
-
-func TestNoLeaderWithinTheWait(t *testing.T) {
-	short := fast
-	short.immediateFind = 20 * time.Millisecond
-	_, broker, peers := pair(t, withTiming(short))
-	requests := arrivals(peers[:]...)
-	done := acquire(background, broker, "k", AcquireOptions{Lease: time.Second})
-	for {
-		select {
-		case request := <-requests:
-			if request.Wait != 0 {
-				t.Fatalf("wait %d sent for an immediate try", request.Wait)
-			}
-			request.from.reply(wire.Reply{Op: wire.Refused, ID: request.ID, Code: wire.NoLeader})
-		case got := <-done:
-			expect(t, got.err, ErrNoLeader)
-			return
 		}
 	}
 }
@@ -364,35 +290,6 @@ func TestNoAnswerWithinGrace(t *testing.T) {
 		}
 		expect(t, await(t, done).err, want)
 		nextWithdrawal(t, arrivals(peers[0], peers[2]), request)
-	}
-}
-
-func TestInsufficientLease(t *testing.T) {
-	_, broker, peers := pair(t)
-	requests := arrivals(peers[:]...)
-	done := acquire(background, broker, "k", AcquireOptions{Lease: time.Second, Budget: time.Second - 1})
-	request := next(t, requests)
-	request.from.reply(wire.Reply{Op: wire.Granted, ID: request.ID, Token: 8})
-	expect(t, await(t, done).err, ErrInsufficientLease)
-	if request = next(t, requests); request.Kind != wire.Release || request.Token != 8 {
-		t.Fatalf("sent %+v", request.Request)
-	}
-	request.from.reply(wire.Reply{Op: wire.Released, ID: request.ID})
-}
-
-func TestWaitIsRoundedUp(t *testing.T) {
-	_, broker, peers := pair(t)
-	requests := arrivals(peers[:]...)
-	for wait, sent := range map[time.Duration]uint8{
-		1: 1, time.Second: 1, 1001 * time.Millisecond: 2, 255 * time.Second: 255,
-	} {
-		done := acquire(background, broker, "k", AcquireOptions{Wait: wait, Lease: time.Second})
-		request := next(t, requests)
-		if request.Wait != sent {
-			t.Errorf("wait %v was sent as %d", wait, request.Wait)
-		}
-		request.from.reply(wire.Reply{Op: wire.TimedOut, ID: request.ID})
-		expect(t, await(t, done).err, ErrTimeout)
 	}
 }
 

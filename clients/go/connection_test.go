@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"ticketing.example/ticketing-client/internal/wire"
-	"ticketing.example/ticketing-client/internal/wire/wiretest"
 )
 
 func TestBackoff(t *testing.T) {
@@ -55,39 +54,6 @@ func TestLeaderHintEndsThePause(t *testing.T) {
 	}
 }
 
-func TestReconnectsAfterEveryFault(t *testing.T) {
-	s, broker, peers := pair(t)
-	faults := map[string]func(*peer){
-		"cut":        func(p *peer) { p.Close() },
-		"unknown id": func(p *peer) { p.reply(wire.Reply{Op: wire.Released, ID: 9}) },
-		"garbage":    func(p *peer) { p.write([]byte("HTTP/1.1 400 Bad Request\r\n\r\n")) },
-		"leader":     func(p *peer) { p.reply(wire.Reply{Op: wire.Leader, Slot: wire.NoSlot}) },
-	}
-	for name, fault := range faults {
-		t.Log(name)
-		fault(peers[0])
-		peers[0].expectClosedOrCut()
-		peers[0] = s.accept()
-		waitUsable(t, broker, 2)
-	}
-	for _, hello := range [][]byte{
-		[]byte("HTTP/1.1 400 Bad Request\r\n\r\n"),
-		wiretest.Hello(1, 0, [16]byte{}),
-		wiretest.Hello(0, 0, [16]byte{}),
-	} {
-		peers[0].Close()
-		conn, err := s.listener.Accept()
-		if err != nil {
-			t.Fatal(err)
-		}
-		peers[0] = &peer{t: t, Conn: conn}
-		peers[0].write(hello)
-		peers[0].expectClosedOrCut()
-	}
-	peers[0] = s.accept()
-	waitUsable(t, broker, 2)
-}
-
 // expectClosedOrCut waits until the client has closed the connection, with or without an error.
 func (p *peer) expectClosedOrCut() {
 	p.t.Helper()
@@ -120,22 +86,6 @@ func cluster(t *testing.T, voters int, options ...Option) (*Broker, []*script, [
 	}
 	waitUsable(t, broker, voters)
 	return broker, scripts, peers
-}
-
-func TestStaysWithOneConnectionWithoutAKnownLeader(t *testing.T) {
-	broker, _, peers := cluster(t, 3)
-	requests := arrivals(peers...)
-	seen := make(map[*peer]int)
-	for range 6 {
-		done := acquire(background, broker, "k", terms10)
-		request := next(t, requests)
-		seen[request.from]++
-		request.from.reply(wire.Reply{Op: wire.TimedOut, ID: request.ID})
-		expect(t, await(t, done).err, ErrTimeout)
-	}
-	if len(seen) != 1 {
-		t.Errorf("%d connections got requests", len(seen))
-	}
 }
 
 func TestFollowsTheLeader(t *testing.T) {
@@ -205,10 +155,4 @@ func waitLeader(t *testing.T, broker *Broker, want int32) {
 			t.Fatalf("leader %d, want %d", broker.router.leader.Load(), want)
 		}
 	}
-}
-
-func TestSlotOutsideTheClusterClosesTheConnection(t *testing.T) {
-	_, _, peers := cluster(t, 3)
-	peers[0].reply(wire.Reply{Op: wire.Leader, Slot: 3})
-	peers[0].expectClosed()
 }

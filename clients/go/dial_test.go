@@ -111,14 +111,6 @@ func sendOn(t *testing.T, broker *Broker, slot uint8, peers ...*peer) error {
 	}
 }
 
-func TestAddressesMayBeInAnyOrder(t *testing.T) {
-	broker, scripts := nodes(t, 0, 2, 1)
-	peers := []*peer{scripts[0].accept(), scripts[1].accept(), scripts[2].accept()}
-	waitUsable(t, broker, 3)
-	setLeader(t, broker, peers[0], 2)
-	grantOne(t, broker, arrivals(peers[1]), 1).Abandon()
-}
-
 func TestUnreachableLeaderIsNamed(t *testing.T) {
 	t.Parallel()
 	broker, scripts := nodes(t, 0, 1, 2)

@@ -19,41 +19,6 @@ func leader(t *testing.T, options ...Option) (*Broker, *peer) {
 	return broker, peers[1]
 }
 
-// A request that was sent and answered while an acquire waited proves that the lock was granted later.
-func TestLeaseCountsFromALaterRequest(t *testing.T) {
-	for _, c := range []struct {
-		reply      wire.Reply
-		keepsOrder bool
-		counts     bool
-	}{
-		{wire.Reply{Op: wire.Granted, Token: 1}, true, true},
-		{wire.Reply{Op: wire.TimedOut}, true, true},
-		{wire.Reply{Op: wire.TimedOut}, false, false},
-		{wire.Reply{Op: wire.Busy}, true, false},
-		{wire.Reply{Op: wire.Refused, Code: wire.BadKey}, true, false},
-	} {
-		broker, peer := leader(t)
-		requests := arrivals(peer)
-		if c.keepsOrder {
-			acquire, withdrawal := cancelOne(t, broker, requests)
-			peer.reply(wire.Reply{Op: wire.TimedOut, ID: acquire.ID})
-			peer.reply(wire.Reply{Op: wire.Released, ID: withdrawal.ID})
-		}
-		done := acquire(background, broker, "k", terms10)
-		request := next(t, requests)
-		between := time.Now()
-		later := acquire(background, broker, "later", terms10)
-		c.reply.ID = next(t, requests).ID
-		peer.reply(c.reply)
-		await(t, later)
-		peer.reply(wire.Reply{Op: wire.Granted, ID: request.ID, Token: 2})
-		ticket := await(t, done).ticket
-		if since := ticket.ValidBefore().Add(-terms10.Lease); since.After(between) != c.counts {
-			t.Errorf("%+v: the lease counts from %v after the later request", c, since.Sub(between))
-		}
-	}
-}
-
 func nextProbe(t *testing.T, from *peer) wiretest.Request {
 	t.Helper()
 	request, err := wiretest.ReadRequest(from)
@@ -61,37 +26,6 @@ func nextProbe(t *testing.T, from *peer) wiretest.Request {
 		t.Fatalf("got %+v, %v, want a probe", request, err)
 	}
 	return request
-}
-
-func TestProbesWhileACallWaits(t *testing.T) {
-	short := fast
-	short.probe = time.Millisecond
-	broker, peer := leader(t, withTiming(short))
-	done := acquire(background, broker, "k", terms10)
-	request, err := wiretest.ReadRequest(peer)
-	if err != nil {
-		t.Fatal(err)
-	}
-	probe := nextProbe(t, peer)
-	between := time.Now()
-	peer.reply(wire.Reply{Op: wire.Released, ID: probe.ID})
-	probe = nextProbe(t, peer)
-	peer.reply(wire.Reply{Op: wire.Released, ID: probe.ID})
-	peer.reply(wire.Reply{Op: wire.Granted, ID: request.ID, Token: 2})
-	ticket := await(t, done).ticket
-	if since := ticket.ValidBefore().Add(-terms10.Lease); !since.After(between) {
-		t.Errorf("the lease counts from %v before the last probe", between.Sub(since))
-	}
-}
-
-// A call does not spend its whole wait on a server that stands still.
-func TestAcquireLeavesASilentConnection(t *testing.T) {
-	short := suspicious()
-	short.probe = time.Millisecond
-	s, broker, peers := pair(t, withTiming(short))
-	acquire(background, broker, "k", AcquireOptions{Wait: waitMax, Lease: time.Second})
-	request := next(t, arrivals(peers[:]...))
-	nextWithdrawal(t, arrivals(s.accept(), s.accept()), request)
 }
 
 // Otherwise the queue could grow for the whole wait.

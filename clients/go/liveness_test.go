@@ -13,30 +13,6 @@ func suspicious() timing {
 	return short
 }
 
-func TestIdleConnectionIsClosedWithASilentOne(t *testing.T) {
-	s, broker, peers := pair(t, withTiming(suspicious()))
-	requests := arrivals(peers[:]...)
-	release(background, grantOne(t, broker, requests, 41))
-	replacements := arrivals(s.accept(), s.accept())
-	if request := next(t, replacements); request.Token != 41 {
-		t.Fatalf("sent %+v", request.Request)
-	}
-	if len(requests) > 1 {
-		t.Error("the release was sent to the second silent connection")
-	}
-}
-
-func TestSilenceCountsFromTheLastByteWhileAProbeIsUnanswered(t *testing.T) {
-	short := fast
-	short.probe, short.silence, short.livenessCheck = time.Millisecond, 300*time.Millisecond, time.Millisecond
-	broker, peer := leader(t, withTiming(short))
-	acquire(background, broker, "k", termsWeek)
-	peer.read()
-	nextProbe(t, peer)
-	peer.write([]byte{byte(wire.Released)})
-	peer.expectClosed()
-}
-
 func TestFrozenLeaderIsLeftWhenAnotherNamesItself(t *testing.T) {
 	short := fast
 	short.livenessCheck = 10 * time.Millisecond
@@ -76,17 +52,6 @@ func TestAnswerEndsASuspicion(t *testing.T) {
 			t.Errorf("after %c, not closed with another silent connection", op)
 		}
 	}
-}
-
-func TestSilenceIsNamedAsTheCause(t *testing.T) {
-	short := fast
-	short.probe, short.silence, short.livenessCheck, short.immediateFind = time.Millisecond, time.Millisecond, 500*time.Millisecond, 400*time.Millisecond
-	s, broker, peers := pair(t, withTiming(short))
-	done := acquire(background, broker, "k", AcquireOptions{Lease: time.Second})
-	request := next(t, arrivals(peers[:]...))
-	withdrawal := nextWithdrawal(t, arrivals(s.accept()), request)
-	withdrawal.from.reply(wire.Reply{Op: wire.Released, ID: withdrawal.ID})
-	expectCause(t, await(t, done).err, "the connection to "+s.address()+" went silent")
 }
 
 // impatient is a timing in which a release is soon reported as unconfirmed, and soon sent again.

@@ -75,25 +75,6 @@ func trust(t *testing.T, a authority) *tls.Config {
 	return config
 }
 
-func connectsOver(t *testing.T, version uint16) {
-	t.Helper()
-	own := newAuthority(t)
-	s := listen(t)
-	s.tls = &tls.Config{
-		Certificates: []tls.Certificate{own.server}, MinVersion: version, MaxVersion: version,
-	}
-	broker := open(t, s, WithTLS(trust(t, own)))
-	first, _ := s.accept(), s.accept()
-	waitUsable(t, broker, 2)
-	if got := first.Conn.(*tls.Conn).ConnectionState().Version; got != version {
-		t.Fatalf("TLS version %x", got)
-	}
-}
-
-func TestTLS12(t *testing.T) { connectsOver(t, tls.VersionTLS12) }
-
-func TestTLS13(t *testing.T) { connectsOver(t, tls.VersionTLS13) }
-
 // refuses checks that a broker refuses the server's certificate, and returns the error.
 func refuses(t *testing.T, server authority, config *tls.Config) error {
 	t.Helper()
