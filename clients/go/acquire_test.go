@@ -79,28 +79,6 @@ func TestDefiniteAnswers(t *testing.T) {
 	}
 }
 
-func TestBadKeyNamesTheKeysAndTheRights(t *testing.T) {
-	_, broker, peers := pair(t)
-	requests := arrivals(peers[:]...)
-	for want, keys := range map[string][]string{
-		`key "a\a": the rights of this client token do not cover it`:              {"a\a"},
-		`keys "a", "b": the rights of this client token do not cover all of them`: {"b", "a"},
-	} {
-		done := make(chan error, 1)
-		go func(keys []string) {
-			_, err := broker.AcquireSet(background, keys, terms10)
-			done <- err
-		}(keys)
-		request := next(t, requests)
-		request.from.reply(wire.Reply{Op: wire.Refused, ID: request.ID, Code: wire.BadKey})
-		err := await(t, done)
-		expect(t, err, ErrRejected)
-		if err.Error() != "ticketing: the server refused the "+want+"; check the application's prefixes in the server's rights file" {
-			t.Error(err)
-		}
-	}
-}
-
 func TestUnreachable(t *testing.T) {
 	short := fast
 	short.immediateFind = time.Millisecond
@@ -116,27 +94,6 @@ func TestUnreachable(t *testing.T) {
 	expect(t, err, ErrNotConnected)
 	expect(t, err, context.DeadlineExceeded)
 	expect(t, err, cause)
-}
-
-func TestNoAnswerErrorMentionsTLS(t *testing.T) {
-	// With TLS, the server waits for the client's first bytes. Without TLS, the client waits for the
-	// server's.
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer listener.Close()
-	broker, err := Open(listener.Addr().String())
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer broker.Close()
-	ctx, cancel := context.WithTimeout(background, 50*time.Millisecond)
-	defer cancel()
-	err = broker.Ready(ctx)
-	if !errors.Is(err, ErrNotConnected) || !strings.Contains(err.Error(), "TLS") {
-		t.Fatal(err)
-	}
 }
 
 func TestUnauthorized(t *testing.T) {

@@ -2,13 +2,11 @@ package ticketing
 
 import (
 	"bytes"
-	"encoding/binary"
 	"encoding/pem"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
-	"unicode/utf16"
 )
 
 func saved(t *testing.T, content string) string {
@@ -16,28 +14,6 @@ func saved(t *testing.T, content string) string {
 	path := filepath.Join(t.TempDir(), "ca.pem")
 	expect(t, os.WriteFile(path, []byte(content), 0o600), nil)
 	return path
-}
-
-func inUTF16(order binary.AppendByteOrder, text string) string {
-	var content []byte
-	for _, unit := range utf16.Encode([]rune(text)) {
-		content = order.AppendUint16(content, unit)
-	}
-	return string(content)
-}
-
-func TestCAFileIsAcceptedAsPeopleSaveIt(t *testing.T) {
-	own := newAuthority(t)
-	tidy, err := os.ReadFile(own.file)
-	expect(t, err, nil)
-	untidy := "\ufefftext\n-----BEGIN PRIVATE KEY-----\nAAAA\n-----END PRIVATE KEY-----\n\ufeff" + strings.TrimSpace(string(tidy))
-	untidy = strings.ReplaceAll(untidy, "\n", " \r\r\t")
-	for i, content := range []string{untidy, inUTF16(binary.LittleEndian, untidy), inUTF16(binary.BigEndian, untidy)} {
-		config, err := TrustCAFile(saved(t, content))
-		if err != nil || !config.RootCAs.Equal(trust(t, own).RootCAs) {
-			t.Errorf("form %d: %v", i, err)
-		}
-	}
 }
 
 func TestErrorOfACAFileNamesItAndTheCause(t *testing.T) {

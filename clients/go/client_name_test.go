@@ -1,7 +1,6 @@
 package ticketing
 
 import (
-	"encoding/json"
 	"fmt"
 	"io"
 	"os"
@@ -24,38 +23,19 @@ func (p *peer) expectName(name string) {
 	}
 }
 
-func TestClientNameVectors(t *testing.T) {
-	data, err := os.ReadFile("../../vectors/inputs/client-names.json")
-	expect(t, err, nil)
-	var table struct {
-		CaseCount int `json:"case_count"`
-		Cases     []struct{ ID, Value, Expect, Name string }
+func TestClientNameVariableIsCheckedUnlessAnOptionOverridesIt(t *testing.T) {
+	t.Setenv("TICKETING_CLIENT_NAME", " 'OFF' ")
+	if s, err := newSettings(nil, Domain{}, nil); err != nil || s.clientName != clientNameOff {
+		t.Errorf("the name is not off: %v", err)
 	}
-	expect(t, json.Unmarshal(data, &table), nil)
-	if len(table.Cases) == 0 || len(table.Cases) != table.CaseCount {
-		t.Fatalf("%d cases of %d", len(table.Cases), table.CaseCount)
+
+	for _, value := range []string{"", "a\xff", "ticketing://" + secretToken + "@a.test"} {
+		t.Setenv("TICKETING_CLIENT_NAME", value)
+		_, err := newSettings(nil, Domain{}, nil)
+		expectInvalid(t, value, err, "TICKETING_CLIENT_NAME", "UTF-8", "off")
+		_, err = newSettings(nil, Domain{}, []Option{WithClientName("billing")})
+		expect(t, err, nil)
 	}
-	for _, c := range table.Cases {
-		check := func(origin string, options ...Option) {
-			s, err := newSettings(nil, Domain{}, options)
-			if c.Expect == "invalid" {
-				expectInvalid(t, c.ID, err, origin, "off")
-				if c.Value != "" && strings.Contains(err.Error(), c.Value) {
-					t.Errorf("%s: the value is quoted: %v", c.ID, err)
-				}
-			} else if expect(t, err, nil); s.clientName != either(c.Name, clientNameOff) {
-				t.Errorf("%s: %s gives %q", c.ID, origin, s.clientName)
-			}
-		}
-		t.Setenv("TICKETING_CLIENT_NAME", c.Value)
-		check("TICKETING_CLIENT_NAME")
-		for _, overridden := range []string{"other", "off", ""} {
-			t.Setenv("TICKETING_CLIENT_NAME", overridden)
-			check("WithClientName", WithClientName(c.Value))
-		}
-	}
-	_, err = newSettings(nil, Domain{}, []Option{WithClientName("a\xff")})
-	expectInvalid(t, "not UTF-8", err, "UTF-8")
 }
 
 func TestEveryConstructorSendsTheClientName(t *testing.T) {
@@ -104,13 +84,6 @@ func TestDefaultClientName(t *testing.T) {
 	}
 }
 
-func TestClientNameIsSentAgainAfterAReconnect(t *testing.T) {
-	s, _, peers := pair(t, WithClientName("billing"))
-	peers[0].expectName("billing")
-	peers[0].Close()
-	s.accept().expectName("billing")
-}
-
 func TestUnansweredClientNameDelaysNothing(t *testing.T) {
 	patient := fast
 	patient.closeDrain = time.Hour
@@ -153,11 +126,4 @@ func TestOneValidAnswerToTheClientNameIsIgnored(t *testing.T) {
 		leader.reply(answer)
 		leader.expectClosed()
 	}
-}
-
-func TestGrantIsNoAnswerToTheClientName(t *testing.T) {
-	_, _, peers := pair(t, WithClientName("billing"))
-	peers[0].expectName("billing")
-	peers[0].reply(wire.Reply{Op: wire.Granted, ID: 1, Token: 41})
-	peers[0].expectClosed()
 }

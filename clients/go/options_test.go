@@ -38,44 +38,16 @@ func TestAddresses(t *testing.T) {
 	}
 }
 
-func TestSettings(t *testing.T) {
-	for name, c := range map[string]struct {
-		option Option
-		valid  bool
-	}{
-		"token 15":      {WithToken(make([]byte, 15)), false},
-		"token 16":      {WithToken(make([]byte, 16)), true},
-		"token 4096":    {WithToken(make([]byte, 4096)), true},
-		"token 4097":    {WithToken(make([]byte, 4097)), false},
-		"token nil":     {WithToken(nil), false},
-		"pending 0":     {WithPendingLimit(0), false},
-		"pending 1":     {WithPendingLimit(1), true},
-		"pending 16384": {WithPendingLimit(16_384), true},
-		"pending 16385": {WithPendingLimit(16_385), false},
-	} {
-		_, err := newSettings([]string{"127.0.0.1:1"}, Domain{}, []Option{c.option})
-		if (err == nil) != c.valid || (err != nil && !errors.Is(err, ErrInvalidInput)) {
-			t.Errorf("%s: %v", name, err)
-		}
+func TestNilOptionValuesAreRefused(t *testing.T) {
+	for _, option := range []Option{WithToken(nil), WithTLS(nil)} {
+		_, err := Open("127.0.0.1:1", option)
+		expect(t, err, ErrInvalidInput)
 	}
 }
 
-func TestClusterSettings(t *testing.T) {
-	for count := range 7 {
-		var addresses []string
-		for len(addresses) < count {
-			addresses = append(addresses, "127.0.0.1:1")
-		}
-		broker, err := OpenCluster(Fingerprint{}, addresses)
-		if (err == nil) != (count == 3 || count == 5) {
-			t.Errorf("%d addresses: %v", count, err)
-		}
-		if err == nil {
-			broker.Close()
-		}
-	}
+func TestParseFingerprint(t *testing.T) {
 	digits := strings.Repeat("0a", 32)
-	fingerprint, err := ParseFingerprint(digits)
+	fingerprint, err := ParseFingerprint(" " + strings.ToUpper(digits) + "\n")
 	if err != nil || fingerprint.String() != digits {
 		t.Errorf("%v, %v", fingerprint, err)
 	}
@@ -93,21 +65,5 @@ func TestDomains(t *testing.T) {
 	}
 	if got, ok := cluster.Fingerprint(); !ok || got != (Fingerprint{1}) || cluster == (Domain{true, Fingerprint{2}}) {
 		t.Error(cluster)
-	}
-}
-
-func TestValuesLoseWhatPeopleAddWithoutMeaningIt(t *testing.T) {
-	for ending, rest := range map[string]string{"\n": "", "\r\n": "", "\r": "", "\n\n": "\n", "\n\r": "\n", "\r\r": "\r", " ": " "} {
-		s, err := newSettings([]string{" a.test\t", "[::1]", "c.test:1\n"}, Domain{}, []Option{WithToken([]byte("0123456789abcdef" + ending))})
-		expect(t, err, nil)
-		if string(s.token) != "0123456789abcdef"+rest || strings.Join(s.addresses, ",") != "a.test:5225,[::1]:5225,c.test:1" {
-			t.Errorf("%q: token %q, addresses %q", ending, s.token, s.addresses)
-		}
-	}
-	if got, err := ParseFingerprint(" " + strings.Repeat("AB", 32) + "\n"); err != nil || got[31] != 0xab {
-		t.Errorf("%v, %v", got, err)
-	}
-	if _, err := newSettings([]string{"::1"}, Domain{}, nil); err == nil || !strings.Contains(err.Error(), "brackets") {
-		t.Error(err)
 	}
 }

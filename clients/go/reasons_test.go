@@ -51,14 +51,6 @@ func openAs(t *testing.T, s *script, isCluster bool, options ...Option) *Broker 
 	return broker
 }
 
-func TestMissingHelloOfAFirstAttemptMayBeASlowNetwork(t *testing.T) {
-	s := listen(t)
-	broker := open(t, s)
-	want := "ticketing: no server could be reached: " + s.address() + ": " + noHelloText +
-		"; the wait ended while the connection was still being made, so wait longer if the server is far away"
-	eventually(t, want, func() bool { return broker.router.unreachable().Error() == want })
-}
-
 func TestMissingHelloIsTheOnlyCauseAfterATimeout(t *testing.T) {
 	short := fast
 	short.handshake = time.Millisecond

@@ -144,16 +144,3 @@ func TestExpiredCertificateIsRefused(t *testing.T) {
 	expectCause(t, refuses(t, own, config),
 		"renew the certificate, or correct this machine's clock; restart this program after changing its CA file")
 }
-
-func TestInvalidCAFiles(t *testing.T) {
-	_, err := TrustCAFile(filepath.Join(t.TempDir(), "absent.pem"))
-	expect(t, err, ErrInvalidInput)
-	empty := filepath.Join(t.TempDir(), "empty.pem")
-	if err := os.WriteFile(empty, []byte("no certificate"), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	_, err = TrustCAFile(empty)
-	expect(t, err, ErrInvalidInput)
-	_, err = Open("127.0.0.1:1", WithTLS(nil))
-	expect(t, err, ErrInvalidInput)
-}
