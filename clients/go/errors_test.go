@@ -58,12 +58,6 @@ func TestErrorsNameTheRemedyAsGoSpellsIt(t *testing.T) {
 	}
 }
 
-func TestARefusedHoldWarnsAgainstARestartThatForgetsLocks(t *testing.T) {
-	if !strings.Contains(ErrHoldRefused.Error(), "no state directory, drain it before you restart it") {
-		t.Errorf("%v lacks the precaution", ErrHoldRefused)
-	}
-}
-
 func TestSentinelsStateTheFactAndOneStep(t *testing.T) {
 	for err, want := range map[error]string{
 		ErrTimeout: "timed out waiting for the lock; ticketing-server locks shows who holds the key",

@@ -7,12 +7,6 @@ import (
 	"ticketing.example/ticketing-client/internal/wire"
 )
 
-func suspicious() timing {
-	short := fast
-	short.silence, short.livenessCheck = 10*time.Millisecond, 10*time.Millisecond
-	return short
-}
-
 func TestFrozenLeaderIsLeftWhenAnotherNamesItself(t *testing.T) {
 	short := fast
 	short.livenessCheck = 10 * time.Millisecond

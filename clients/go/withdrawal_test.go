@@ -1,27 +1,11 @@
 package ticketing
 
 import (
-	"context"
 	"testing"
 	"time"
 
 	"ticketing.example/ticketing-client/internal/wire"
 )
-
-// cancelOne sends an acquire and cancels it. It returns the acquire and its withdrawal.
-func cancelOne(t *testing.T, broker *Broker, requests <-chan arrival) (request, withdrawal arrival) {
-	t.Helper()
-	ctx, cancel := context.WithCancel(background)
-	done := acquire(ctx, broker, "k", terms10)
-	request = next(t, requests)
-	cancel()
-	expect(t, await(t, done).err, ErrCancelled)
-	withdrawal = nextWithdrawal(t, requests, request)
-	if withdrawal.from != request.from {
-		t.Fatal("withdrawn over another connection")
-	}
-	return request, withdrawal
-}
 
 // After a pause, the reader can find the connection lost before the caller has handled its timer. So the test
 // submits the request without a caller.

@@ -12,7 +12,7 @@ import (
 	"ticketing.example/ticketing-client/internal/wire/wiretest"
 )
 
-func request(t *testing.T, fields wiretest.Fields) (wire.Request, uint64) {
+func request(t *testing.T, fields wiretest.Fields) wire.Request {
 	op, _ := fields["op"].(string)
 	return wire.Request{
 		Kind:  wire.Kind(op[0]),
@@ -20,7 +20,7 @@ func request(t *testing.T, fields wiretest.Fields) (wire.Request, uint64) {
 		Lease: uint8(fields.Number(t, "lease")),
 		Token: fields.Number(t, "token"),
 		Keys:  fields.Keys(t),
-	}, fields.Number(t, "request_id")
+	}
 }
 
 func TestInvalidRequestValues(t *testing.T) {
@@ -30,11 +30,11 @@ func TestInvalidRequestValues(t *testing.T) {
 				expectBrokenFrame(t, c)
 				continue
 			}
-			request, _ := request(t, c.Fields)
+			request := request(t, c.Fields)
 			leaseFits := !request.Kind.IsAcquire() || (request.Lease >= wire.LeaseSecondsMin && request.Lease <= wire.LeaseSecondsMax)
 			tokenFits := request.Kind.IsAcquire() || request.Token != 0
 			if leaseFits && tokenFits {
-				checkKeys(t, c, request, false)
+				expectInvalidKeys(t, c, request)
 			}
 		}
 	}
@@ -54,8 +54,7 @@ func expectBrokenFrame(t *testing.T, c wiretest.Case) {
 	}
 }
 
-// checkKeys checks that the client accepts exactly the valid keys.
-func checkKeys(t *testing.T, c wiretest.Case, request wire.Request, valid bool) {
+func expectInvalidKeys(t *testing.T, c wiretest.Case, request wire.Request) {
 	t.Helper()
 	var err error
 	if request.Kind == wire.Acquire || request.Kind == wire.Release {
@@ -68,8 +67,8 @@ func checkKeys(t *testing.T, c wiretest.Case, request wire.Request, valid bool) 
 			err = errors.New("not in wire form")
 		}
 	}
-	if (err == nil) != valid {
-		t.Errorf("%s (%s): key check says %v", c.ID, c.Note, err)
+	if err == nil {
+		t.Errorf("%s (%s): accepted", c.ID, c.Note)
 	}
 }
 
