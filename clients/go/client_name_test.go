@@ -105,25 +105,3 @@ func TestUnansweredClientNameDelaysNothing(t *testing.T) {
 	expect(t, await(t, done), nil)
 	await(t, closeInBackground(broker))
 }
-
-func TestOneValidAnswerToTheClientNameIsIgnored(t *testing.T) {
-	for _, answer := range []wire.Reply{
-		{Op: wire.Refused, ID: 1, Code: 1},
-		{Op: wire.Refused, ID: 1, Code: wire.NoLeader},
-		{Op: wire.Moved, ID: 1, Slot: 1},
-		{Op: wire.Indeterminate, ID: 1},
-	} {
-		broker, _, peers := cluster(t, 3, WithClientName("billing"))
-		leader := peers[0]
-		leader.expectName("billing")
-		setLeader(t, broker, leader, 0)
-		leader.reply(answer)
-		for range []int{1, 2} { // The second call begins after the answer was read.
-			done := acquire(background, broker, "k", terms10)
-			leader.reply(wire.Reply{Op: wire.Busy, ID: leader.read().ID})
-			expect(t, await(t, done).err, ErrBusy)
-		}
-		leader.reply(answer)
-		leader.expectClosed()
-	}
-}

@@ -2,8 +2,6 @@ package ticketing
 
 import (
 	"context"
-	"errors"
-	"net"
 	"testing"
 	"time"
 
@@ -52,16 +50,6 @@ func TestLeaderHintEndsThePause(t *testing.T) {
 			t.Fatal("the pause goes on")
 		}
 	}
-}
-
-// expectClosedOrCut waits until the client has closed the connection, with or without an error.
-func (p *peer) expectClosedOrCut() {
-	p.t.Helper()
-	if err := p.SetDeadline(time.Now().Add(testTimeout)); errors.Is(err, net.ErrClosed) {
-		return
-	}
-	p.expectClosed()
-	p.Close()
 }
 
 // cluster starts a broker for a cluster of test servers. It returns them and their connections in

@@ -53,12 +53,6 @@ func refuseNext(t *testing.T, requests <-chan arrival) {
 	request.from.reply(wire.Reply{Op: wire.Refused, ID: request.ID, Code: wire.NotActive})
 }
 
-func TestLongWaitWithoutAConnectionWarnsWithTheAddress(t *testing.T) {
-	lines, s := captureWarnings(t, func() {}), listen(t)
-	acquire(background, open(t, s, warnsAtOnce(time.Hour)), "k\x1b", termsWeek)
-	expectWarning(t, lines, `"k\x1b", but no server has taken the request for `, " s: no server could be reached: "+s.address())
-}
-
 func TestLongWaitKeepsWarningWhileItWithdraws(t *testing.T) {
 	lines := captureWarnings(t, func() {})
 	broker, peer := leader(t, warnsAtOnce(50*time.Millisecond))

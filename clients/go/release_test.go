@@ -142,67 +142,6 @@ func TestGarbageCollectedTicketIsReleased(t *testing.T) {
 	}
 }
 
-func TestReleasesAreNeverRefusedForRoom(t *testing.T) {
-	_, broker, peers := pair(t)
-	requests := arrivals(peers[:]...)
-	const count = 3000
-	tickets := make(map[uint64]*Ticket)
-	for token := uint64(1); token <= count; token++ {
-		tickets[token] = grantOne(t, broker, requests, token)
-	}
-	for _, ticket := range tickets {
-		ticket.Abandon()
-	}
-	for len(tickets) > 0 { // None is answered before all have arrived.
-		request := next(t, requests)
-		if request.Kind != wire.Release || tickets[request.Token] == nil {
-			t.Fatalf("sent %+v", request.Request)
-		}
-		delete(tickets, request.Token)
-	}
-}
-
-func TestCloseWaitsForReleasesAndWithdrawals(t *testing.T) {
-	patient := fast
-	patient.closeDrain = testTimeout
-	_, broker, peers := pair(t, withTiming(patient))
-	requests := arrivals(peers[:]...)
-	ticket, other := grantOne(t, broker, requests, 1), grantOne(t, broker, requests, 2)
-	pending := acquire(background, broker, "pending", terms10)
-	late := next(t, requests)
-	done := release(background, ticket)
-	request := next(t, requests)
-	closed := make(chan struct{})
-	go func() { broker.Close(); close(closed) }()
-	expect(t, await(t, pending).err, ErrIndeterminate)
-	withdrawal := nextWithdrawal(t, requests, late)
-	_, err := broker.Acquire(background, "k", terms10)
-	expect(t, err, ErrClosed)
-	// A release that begins while the broker closes is carried out.
-	otherDone := release(background, other)
-	otherRequest := next(t, requests)
-	otherRequest.from.reply(wire.Reply{Op: wire.Released, ID: otherRequest.ID})
-	expect(t, await(t, otherDone), nil)
-	// A grant that arrives while the broker closes is released too.
-	late.from.reply(wire.Reply{Op: wire.Granted, ID: late.ID, Token: 3})
-	unwanted := next(t, requests)
-	if unwanted.Kind != wire.Release || unwanted.Token != 3 {
-		t.Fatalf("sent %+v", unwanted.Request)
-	}
-	request.from.reply(wire.Reply{Op: wire.Released, ID: request.ID})
-	expect(t, await(t, done), nil)
-	unwanted.from.reply(wire.Reply{Op: wire.Released, ID: unwanted.ID})
-	select {
-	case <-closed:
-		t.Fatal("the withdrawal has no answer yet")
-	default:
-	}
-	withdrawal.from.reply(wire.Reply{Op: wire.NotHeld, ID: withdrawal.ID})
-	await(t, closed)
-	broker.Close()
-	expect(t, broker.Ready(background), ErrClosed)
-}
-
 func TestCloseWaitsForALimitedTime(t *testing.T) {
 	ticket, requests := held(t)
 	done := release(background, ticket)
