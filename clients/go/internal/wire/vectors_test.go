@@ -118,6 +118,38 @@ func feedEverySplit(t *testing.T, c wiretest.Case, data []byte) {
 	}
 }
 
+func reply(t *testing.T, fields wiretest.Fields) wire.Reply {
+	op, _ := fields["op"].(string)
+	return wire.Reply{
+		Op:    wire.Op(op[0]),
+		ID:    fields.Number(t, "request_id"),
+		Token: fields.Number(t, "token"),
+		Slot:  uint8(fields.Number(t, "slot")),
+		Code:  uint8(fields.Number(t, "code")),
+	}
+}
+
+// The scenarios replace the request ids, so they never send a large one.
+func TestReplyVectors(t *testing.T) {
+	for _, topic := range []string{"reply-single", "reply-cluster"} {
+		for _, c := range wiretest.Load(t, topic) {
+			data, want := wiretest.Bytes(t, c.Hex), reply(t, c.Fields)
+			if got := wiretest.AppendReply(nil, want); !bytes.Equal(got, data) {
+				t.Errorf("%s (%s): encoded %x, want %x", c.ID, c.Note, got, data)
+			}
+			for cut := range data {
+				if _, size, err := wire.DecodeReply(data[:cut], c.VoterCount); size != 0 || err != nil {
+					t.Errorf("%s (%s): cut at %d gave %d, %v", c.ID, c.Note, cut, size, err)
+				}
+			}
+			got, size, err := wire.DecodeReply(append(data, 'x'), c.VoterCount)
+			if got != want || size != len(data) || err != nil {
+				t.Errorf("%s (%s): decoded %+v, %d, %v", c.ID, c.Note, got, size, err)
+			}
+		}
+	}
+}
+
 func identity(t *testing.T, mode string, voters int, fingerprint []byte) wire.Identity {
 	if mode == "single" {
 		return wire.Single()
