@@ -1,7 +1,9 @@
 /* Makes the public API available on standard input and output, for the conformance suite. Contract:
- * conformance/DRIVER.md. */
+ * conformance/DRIVER.md. With the argument `blocking`, it uses the blocking calls, which can't be cancelled. */
 #include <inttypes.h>
 #include <pthread.h>
+#include <search.h>
+#include <semaphore.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -25,7 +27,7 @@ static const char *const KNOWN[][1 + OPTION_COUNT_MAX] = {
     {"acquire", "broker", "key", "wait_ms", "lease", "budget_ms", "hold_max", "wait_max_ms", "drop", "explain"},
     {"acquire-set", "broker", "keys", "wait_ms", "lease", "budget_ms", "hold_max", "wait_max_ms", "explain"},
     {"cancel", "target"},
-    {"release", "ticket"},
+    {"release", "ticket", "explain"},
     {"lease-end", "ticket"},
     {"remaining", "ticket"},
     {"events", "broker"},
@@ -35,7 +37,7 @@ static const char *const KNOWN[][1 + OPTION_COUNT_MAX] = {
 };
 
 /* The object that belongs to a tag. */
-typedef struct entry {
+typedef struct tagged {
     char *tag;
     ticketing_broker *broker;
     ticketing_ticket *ticket;
@@ -44,12 +46,18 @@ typedef struct entry {
     ticketing_broker *explaining;
     /* How often the broker has reported each kind of event. */
     unsigned events[EVENT_KIND_COUNT];
-    struct entry *next;
+    struct tagged *next;
 } entry;
 
+static bool is_blocking;
 static entry *entries;
+/* The same entries in a search tree. Some scenarios have many thousands. */
+static void *entries_by_tag;
 static pthread_mutex_t entries_lock = PTHREAD_MUTEX_INITIALIZER;
 static pthread_mutex_t output_lock = PTHREAD_MUTEX_INITIALIZER;
+/* Each thread that runs a command posts this at its end. */
+static sem_t thread_ended;
+static size_t started_thread_count;
 
 typedef struct command {
     char *line;
@@ -80,25 +88,25 @@ static void print_explained(const char *tag, ticketing_status status, const char
     print(tag, text);
 }
 
-static void print_error(const char *tag, ticketing_status status) { print_explained(tag, status, NULL); }
-
 /* Prints the error of a call, with its message if there is a broker to ask. */
 static void print_failure(const char *tag, ticketing_status status, ticketing_broker *explaining) {
     char failure[MESSAGE_SIZE_MAX];
     const char *message = explaining == NULL ? NULL : ticketing_strerror(status);
-    if (explaining != NULL && status == TICKETING_ERROR_NOT_CONNECTED) {
+    if (explaining != NULL && (status == TICKETING_ERROR_NOT_CONNECTED || status == TICKETING_ERROR_UNAUTHORIZED)) {
         ticketing_broker_failure(explaining, failure, sizeof failure);
         message = failure;
     }
     print_explained(tag, status, message);
 }
 
+static int compare_tags(const void *left, const void *right) {
+    return strcmp(((const entry *)left)->tag, ((const entry *)right)->tag);
+}
+
 static entry *find(const char *tag) {
     pthread_mutex_lock(&entries_lock);
-    entry *found = entries;
-    while (found != NULL && (tag == NULL || strcmp(found->tag, tag) != 0)) {
-        found = found->next;
-    }
+    entry **node = tag == NULL ? NULL : tfind(&(entry){.tag = (char *)tag}, &entries_by_tag, compare_tags);
+    entry *found = node == NULL ? NULL : *node;
     pthread_mutex_unlock(&entries_lock);
     return found;
 }
@@ -109,6 +117,7 @@ static entry *add(const char *tag) {
     pthread_mutex_lock(&entries_lock);
     added->next = entries;
     entries = added;
+    tsearch(added, &entries_by_tag, compare_tags);
     pthread_mutex_unlock(&entries_lock);
     return added;
 }
@@ -141,13 +150,13 @@ static int is_known(const command *command) {
     return 0;
 }
 
-/* Decodes hexadecimal digits, "-" for none. The caller frees the result. */
+/* Decodes hexadecimal digits, "-" for none, and adds a zero byte. The caller frees the result. */
 static uint8_t *unhex(const char *hex, size_t *size) {
     if (strcmp(hex, "-") == 0) {
         hex = "";
     }
     *size = strlen(hex) / 2;
-    uint8_t *bytes = malloc(*size + 1);
+    uint8_t *bytes = calloc(*size + 1, 1);
     for (size_t index = 0; index < *size; index++) {
         unsigned value;
         sscanf(hex + 2 * index, "%2x", &value);
@@ -207,7 +216,6 @@ static ticketing_status set_options(ticketing_options *options, const command *c
     if (client_name != NULL && status == TICKETING_OK) {
         size_t size;
         char *text = (char *)unhex(client_name, &size);
-        text[size] = 0;
         status = ticketing_options_set_client_name(options, text);
         free(text);
     }
@@ -324,65 +332,118 @@ static int drop_ticket(const char *tag) {
     return 1;
 }
 
+/* The arguments of an acquire. */
+typedef struct request {
+    ticketing_broker *broker;
+    ticketing_key keys[KEY_COUNT_MAX];
+    size_t count;
+    ticketing_acquire_options options;
+    bool is_long_wait;
+    bool is_hold;
+    uint32_t wait_max_seconds;
+    uint32_t hold_max_seconds;
+} request;
+
+static ticketing_status start_acquire(const request *request, entry *entry) {
+    if (request->is_long_wait) {
+        return ticketing_long_wait_start(request->broker, request->keys, request->count, &request->options,
+                                         request->wait_max_seconds, request->hold_max_seconds, acquired, entry,
+                                         &entry->operation);
+    }
+    if (request->is_hold) {
+        return ticketing_hold_start(request->broker, request->keys, request->count, &request->options,
+                                    request->hold_max_seconds, acquired, entry, &entry->operation);
+    }
+    return ticketing_acquire_start(request->broker, request->keys, request->count, &request->options, acquired, entry,
+                                   &entry->operation);
+}
+
+static ticketing_status acquire_blocking(const request *request, ticketing_ticket **ticket) {
+    ticketing_broker *broker = request->broker;
+    const ticketing_acquire_options *options = &request->options;
+    const ticketing_key *keys = request->keys;
+    uint32_t hold_max_seconds = request->hold_max_seconds;
+    if (request->is_long_wait) {
+        return ticketing_long_wait(broker, keys, request->count, options, request->wait_max_seconds, hold_max_seconds,
+                                   ticket);
+    }
+
+    /* Only the calls for sets take a key that contains a zero byte. */
+    if (request->count == 1 && strlen(keys->bytes) == keys->size) {
+        return request->is_hold ? ticketing_hold(broker, keys->bytes, options, hold_max_seconds, ticket)
+                                : ticketing_acquire(broker, keys->bytes, options, ticket);
+    }
+    return request->is_hold ? ticketing_hold_set(broker, keys, request->count, options, hold_max_seconds, ticket)
+                            : ticketing_acquire_set(broker, keys, request->count, options, ticket);
+}
+
+static const char *problem_of(const request *request) {
+    if (request->is_long_wait) {
+        return ticketing_long_wait_problem(request->keys, request->count, &request->options, request->wait_max_seconds,
+                                           request->hold_max_seconds);
+    }
+    return request->is_hold
+               ? ticketing_hold_problem(request->keys, request->count, &request->options, request->hold_max_seconds)
+               : ticketing_acquire_problem(request->keys, request->count, &request->options);
+}
+
 static void do_acquire(const command *command) {
     entry *broker = find(option(command, "broker"));
-    const char *budget = option(command, "budget_ms");
-    const char *hold_max = option(command, "hold_max");
-    const char *wait_max = option(command, "wait_max_ms");
     const char *dropped = option(command, "drop");
-    const char *problem = NULL;
-    uint32_t hold_max_seconds = 0;
-    uint32_t wait_max_ms = 0;
-    ticketing_acquire_options options = {0, 0, 0};
-    ticketing_status status = TICKETING_ERROR_INVALID_INPUT;
     if (broker == NULL || broker->broker == NULL || (dropped != NULL && !drop_ticket(dropped))) {
         print(command->tag, "error BadCommand");
         return;
     }
+
+    const char *budget = option(command, "budget_ms");
+    const char *hold_max = option(command, "hold_max");
+    const char *wait_max = option(command, "wait_max_ms");
     ticketing_broker *explaining = option(command, "explain") != NULL ? broker->broker : NULL;
-    if (parse_u32(option(command, "wait_ms"), &options.wait_ms) &&
-        parse_u32(option(command, "lease"), &options.lease_seconds) &&
-        (budget == NULL || parse_u32(budget, &options.budget_ms)) &&
-        (wait_max == NULL || parse_u32(wait_max, &wait_max_ms)) &&
-        (hold_max == NULL || parse_u32(hold_max, &hold_max_seconds))) {
-        ticketing_key keys[KEY_COUNT_MAX];
-        size_t count = parse_keys(command, keys);
-        entry *entry = add(command->tag);
-        entry->explaining = explaining;
-        uint32_t wait_max_seconds = wait_max_ms / 1000 + (wait_max_ms % 1000 != 0);
-        if (wait_max != NULL) {
-            status = ticketing_long_wait_start(broker->broker, keys, count, &options, wait_max_seconds,
-                                               hold_max_seconds, acquired, entry, &entry->operation);
-        } else if (hold_max != NULL) {
-            status = ticketing_hold_start(broker->broker, keys, count, &options, hold_max_seconds, acquired, entry,
-                                          &entry->operation);
-        } else {
-            status = ticketing_acquire_start(broker->broker, keys, count, &options, acquired, entry, &entry->operation);
-        }
-        if (status == TICKETING_ERROR_INVALID_INPUT && explaining != NULL) {
-            problem = ticketing_long_wait_problem(keys, count, &options, wait_max_seconds, hold_max_seconds);
-        }
-        for (size_t index = 0; index < count; index++) {
-            free((void *)(uintptr_t)keys[index].bytes);
-        }
+    request request = {.broker = broker->broker, .is_long_wait = wait_max != NULL, .is_hold = hold_max != NULL};
+    uint32_t wait_max_ms = 0;
+    if (!parse_u32(option(command, "wait_ms"), &request.options.wait_ms) ||
+        !parse_u32(option(command, "lease"), &request.options.lease_seconds) ||
+        (budget != NULL && !parse_u32(budget, &request.options.budget_ms)) ||
+        (wait_max != NULL && !parse_u32(wait_max, &wait_max_ms)) ||
+        (hold_max != NULL && !parse_u32(hold_max, &request.hold_max_seconds))) {
+        print_failure(command->tag, TICKETING_ERROR_INVALID_INPUT, explaining);
+        return;
     }
-    if (problem != NULL) {
-        print_explained(command->tag, status, problem);
-    } else if (status != TICKETING_OK) {
-        print_failure(command->tag, status, explaining);
+    request.wait_max_seconds = wait_max_ms / 1000 + (wait_max_ms % 1000 != 0);
+    request.count = parse_keys(command, request.keys);
+
+    entry *entry = add(command->tag);
+    entry->explaining = explaining;
+    ticketing_ticket *ticket = NULL;
+    ticketing_status status = is_blocking ? acquire_blocking(&request, &ticket) : start_acquire(&request, entry);
+    if (status == TICKETING_ERROR_INVALID_INPUT && explaining != NULL) {
+        print_explained(command->tag, status, problem_of(&request));
+    } else if (is_blocking || status != TICKETING_OK) {
+        acquired(entry, status, ticket);
+    }
+
+    for (size_t index = 0; index < request.count; index++) {
+        free((void *)(uintptr_t)request.keys[index].bytes);
     }
 }
 
+/* What the outcome of a release needs, which may come after its command has been freed. */
+typedef struct release {
+    char *tag;
+    bool explains;
+} release;
+
 static void released(void *context, ticketing_status status) {
-    char *tag = context;
+    release *release = context;
     if (status == TICKETING_OK) {
-        print(tag, "released");
+        print(release->tag, "released");
     } else if (status == TICKETING_NOT_HELD) {
-        print(tag, "not-held");
+        print(release->tag, "not-held");
     } else {
-        print_error(tag, status);
+        print_explained(release->tag, status, release->explains ? ticketing_strerror(status) : NULL);
     }
-    free(tag);
+    free(release->tag);
+    free(release);
 }
 
 static void do_release(const command *command) {
@@ -391,10 +452,12 @@ static void do_release(const command *command) {
         print(command->tag, "error BadCommand");
         return;
     }
-    char *tag = strdup(command->tag);
-    ticketing_status status = ticketing_release_start(entry->ticket, released, tag);
-    if (status != TICKETING_OK) {
-        released(tag, status);
+    release *release = malloc(sizeof *release);
+    *release = (struct release){strdup(command->tag), option(command, "explain") != NULL};
+    ticketing_status status =
+        is_blocking ? ticketing_release(entry->ticket) : ticketing_release_start(entry->ticket, released, release);
+    if (is_blocking || status != TICKETING_OK) {
+        released(release, status);
     }
 }
 
@@ -418,7 +481,7 @@ static void do_lease_end(const command *command) {
     if (status == TICKETING_ERROR_CLOSED) {
         lease_ended(tag, status);
     } else if (status != TICKETING_OK) {
-        print_error(tag, status);
+        print_explained(tag, status, NULL);
         free(tag);
     }
 }
@@ -518,8 +581,8 @@ static void do_pairs(const command *command, ticketing_broker *broker) {
     free(prefix);
 }
 
-static void *run_blocking(void *context) {
-    command *command = context;
+/* The commands `ready`, `close` and `pairs`. */
+static void do_with_broker(const command *command) {
     entry *entry = find(option(command, "broker"));
     if (entry == NULL || entry->broker == NULL) {
         print(command->tag, "error BadCommand");
@@ -537,24 +600,6 @@ static void *run_blocking(void *context) {
     } else {
         do_pairs(command, entry->broker);
     }
-    free(command->line);
-    free(command);
-    return NULL;
-}
-
-/* Runs a blocking command on its own thread. Returns 0 on failure. */
-static int start_blocking(command *command) {
-    pthread_t thread;
-    entry *closed = strcmp(command->verb, "close") == 0 ? find(option(command, "broker")) : NULL;
-    if (pthread_create(&thread, NULL, run_blocking, command) != 0) {
-        return 0;
-    }
-    pthread_detach(thread);
-    /* Commands after a close find a broker that refuses calls. */
-    while (closed != NULL && closed->broker != NULL &&
-           ticketing_broker_wait_ready(closed->broker, 0) != TICKETING_ERROR_CLOSED) {
-    }
-    return 1;
 }
 
 /* Takes ownership of the command. */
@@ -578,11 +623,41 @@ static void run(command *command) {
         do_events(command);
     } else if (strcmp(verb, "drop") == 0) {
         do_drop(command);
-    } else if (start_blocking(command)) {
-        return;
+    } else {
+        do_with_broker(command);
     }
     free(command->line);
     free(command);
+}
+
+static bool blocks(const char *verb) {
+    if (strncmp(verb, "acquire", 7) == 0 || strcmp(verb, "release") == 0) {
+        return is_blocking;
+    }
+    return strcmp(verb, "ready") == 0 || strcmp(verb, "close") == 0 || strcmp(verb, "pairs") == 0;
+}
+
+static void *run_thread(void *command) {
+    run(command);
+    sem_post(&thread_ended);
+    return NULL;
+}
+
+/* Runs a command on its own thread, which takes ownership of it. */
+static void start_thread(command *command) {
+    entry *closed = strcmp(command->verb, "close") == 0 ? find(option(command, "broker")) : NULL;
+    pthread_t thread;
+    if (pthread_create(&thread, NULL, run_thread, command) != 0) {
+        fputs("cannot start a thread\n", stderr);
+        abort();
+    }
+    pthread_detach(thread);
+    started_thread_count++;
+
+    /* Commands after a close find a broker that refuses calls. */
+    while (closed != NULL && closed->broker != NULL &&
+           ticketing_broker_wait_ready(closed->broker, 0) != TICKETING_ERROR_CLOSED) {
+    }
 }
 
 static void parse(const char *line) {
@@ -599,20 +674,47 @@ static void parse(const char *line) {
         parsed->names[parsed->count] = word;
         parsed->values[parsed->count++] = equals + 1;
     }
-    run(parsed);
+    if (blocks(parsed->verb)) {
+        start_thread(parsed);
+    } else {
+        run(parsed);
+    }
 }
 
-int main(void) {
+/* Closes every broker. Then frees all entries, because LeakSanitizer ignores what they still point to. */
+static void finish(void) {
+    pthread_mutex_lock(&entries_lock);
+    entry *newest = entries;
+    pthread_mutex_unlock(&entries_lock);
+    for (entry *entry = newest; entry != NULL; entry = entry->next) {
+        if (entry->broker != NULL) {
+            ticketing_broker_close(entry->broker);
+        }
+    }
+    for (size_t index = 0; index < started_thread_count; index++) {
+        sem_wait(&thread_ended);
+    }
+
+    while (entries != NULL) {
+        entry *entry = entries;
+        entries = entry->next;
+        tdelete(entry, &entries_by_tag, compare_tags);
+        ticketing_operation_free(entry->operation);
+        ticketing_ticket_free(entry->ticket);
+        ticketing_broker_free(entry->broker);
+        free(entry->tag);
+        free(entry);
+    }
+}
+
+int main(int argument_count, char **arguments) {
+    is_blocking = argument_count > 1 && strcmp(arguments[1], "blocking") == 0;
+    sem_init(&thread_ended, 0, 0);
+
     static char line[LINE_SIZE_MAX];
     while (fgets(line, sizeof line, stdin) != NULL) {
         parse(line);
     }
-    for (entry *entry = entries; entry != NULL; entry = entry->next) {
-        ticketing_operation_free(entry->operation);
-        ticketing_ticket_free(entry->ticket);
-    }
-    for (entry *entry = entries; entry != NULL; entry = entry->next) {
-        ticketing_broker_free(entry->broker);
-    }
+    finish();
     return 0;
 }
