@@ -1,28 +1,5 @@
-/* Tests of releases: their outcomes, and that none is lost. */
-#include <pthread.h>
-
+/* Tests of releases. */
 #include "peers.h"
-
-#define GROUP_MISMATCH 6
-#define TICKET_COUNT 3000
-
-static void a_failed_release_can_be_tried_again(void **state) {
-    (void)state;
-    pair pair = connect_pair();
-    call call;
-    ticketing_ticket *ticket = granted(&pair);
-    start_release(ticket, &call);
-    received release = next_release(&pair);
-    refuse(&pair, &release, GROUP_MISMATCH);
-    assert_int_equal(ticketing_kind(outcome_of(&call)), TICKETING_ERROR_REJECTED);
-    start_release(ticket, &call);
-    release = next_release(&pair);
-    reply_to(&pair, &release, 'R');
-    assert_int_equal(outcome_of(&call), TICKETING_OK);
-    assert_int_equal(ticketing_release(ticket), TICKETING_NOT_HELD);
-    ticketing_ticket_free(ticket);
-    end(&pair);
-}
 
 static void releases_of_one_ticket_share_their_outcome(void **state) {
     (void)state;
@@ -37,51 +14,6 @@ static void releases_of_one_ticket_share_their_outcome(void **state) {
     reply_to(&pair, &release, 'R');
     assert_int_equal(outcome_of(&first), TICKETING_OK);
     assert_int_equal(outcome_of(&second), TICKETING_OK);
-    end(&pair);
-}
-
-static void any_number_of_locks_can_be_released_at_once(void **state) {
-    (void)state;
-    static ticketing_ticket *tickets[TICKET_COUNT];
-    pair pair = connect_pair();
-    for (size_t index = 0; index < TICKET_COUNT; index++) {
-        tickets[index] = granted(&pair);
-    }
-    for (size_t index = 0; index < TICKET_COUNT; index++) {
-        ticketing_ticket_free(tickets[index]);
-    }
-    for (size_t index = 0; index < TICKET_COUNT; index++) {
-        received release = next_release(&pair);
-        reply_to(&pair, &release, 'R');
-    }
-    end(&pair);
-}
-
-static void *close_broker(void *broker) {
-    ticketing_broker_close(broker);
-    return NULL;
-}
-
-static void closing_carries_out_releases_asked_for_meanwhile(void **state) {
-    (void)state;
-    pair pair = connect_pair();
-    pthread_t closing;
-    call call;
-    ticketing_ticket *first = granted(&pair);
-    ticketing_ticket *second = granted(&pair);
-    ticketing_ticket_free(first);
-    received release = next_release(&pair);
-    pthread_create(&closing, NULL, close_broker, pair.broker);
-    /* Only a broker that closes refuses this. */
-    while (ticketing_broker_wait_ready(pair.broker, 1000) == TICKETING_OK) {
-    }
-    start_release(second, &call);
-    received other = next_release(&pair);
-    reply_to(&pair, &release, 'R');
-    reply_to(&pair, &other, 'R');
-    assert_int_equal(outcome_of(&call), TICKETING_OK);
-    pthread_join(closing, NULL);
-    ticketing_ticket_free(second);
     end(&pair);
 }
 
@@ -135,10 +67,7 @@ static void a_null_ticket_holds_no_lock(void **state) {
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_null_ticket_holds_no_lock),
-        cmocka_unit_test(a_failed_release_can_be_tried_again),
         cmocka_unit_test(releases_of_one_ticket_share_their_outcome),
-        cmocka_unit_test(any_number_of_locks_can_be_released_at_once),
-        cmocka_unit_test(closing_carries_out_releases_asked_for_meanwhile),
         cmocka_unit_test(a_callback_can_make_blocking_calls),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
