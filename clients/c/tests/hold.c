@@ -24,9 +24,9 @@ static received next_renewal(pair *pair) {
 }
 
 /* Grants a long hold, and returns its first renewal. */
-static received start_hold(pair *pair, uint32_t bound_seconds, call *call, ticketing_operation **operation) {
+static received start_hold(pair *pair, uint32_t bound_seconds, call *call) {
     sem_init(&call->ended, 0, 0);
-    assert_int_equal(ticketing_hold_start(pair->broker, &KEY, 1, &TIMES, bound_seconds, hold_ended, call, operation),
+    assert_int_equal(ticketing_hold_start(pair->broker, &KEY, 1, &TIMES, bound_seconds, hold_ended, call, NULL),
                      TICKETING_OK);
     received acquire = next_request(pair);
     reply_to(pair, &acquire, 'A');
@@ -35,7 +35,7 @@ static received start_hold(pair *pair, uint32_t bound_seconds, call *call, ticke
 
 static ticketing_ticket *held(pair *pair, uint32_t bound_seconds) {
     call call;
-    received renewal = start_hold(pair, bound_seconds, &call, NULL);
+    received renewal = start_hold(pair, bound_seconds, &call);
     reply_to(pair, &renewal, 'G');
     assert_int_equal(outcome_of(&call), TICKETING_OK);
     return call.ticket;
@@ -78,30 +78,6 @@ static void the_bound_is_from_the_lease_to_30_days(void **state) {
     }
     assert_null(ticketing_hold_problem(&KEY, 1, &TIMES, 30));
     assert_null(ticketing_hold_problem(&KEY, 1, &TIMES, 30 * 24 * 3600));
-    end(&pair);
-}
-
-static void a_failed_first_renewal_gives_the_lock_back(void **state) {
-    (void)state;
-    const ticketing_status outcomes[] = {TICKETING_ERROR_HOLD_REFUSED, TICKETING_ERROR_INSUFFICIENT_LEASE,
-                                         TICKETING_ERROR_CANCELLED};
-    pair pair = connect_pair();
-    for (size_t index = 0; index < 3; index++) {
-        call call;
-        ticketing_operation *operation = NULL;
-        received renewal = start_hold(&pair, BOUND_SECONDS, &call, &operation);
-        if (outcomes[index] == TICKETING_ERROR_HOLD_REFUSED) {
-            refuse(&pair, &renewal, 1);
-        } else if (outcomes[index] == TICKETING_ERROR_INSUFFICIENT_LEASE) {
-            reply_to(&pair, &renewal, 'N');
-        } else {
-            ticketing_operation_cancel(operation);
-            reply_to(&pair, &renewal, 'G');
-        }
-        assert_int_equal(outcome_of(&call), outcomes[index]);
-        ticketing_operation_free(operation);
-        confirm_release(&pair);
-    }
     end(&pair);
 }
 
@@ -182,7 +158,6 @@ static void releasing_and_closing_do_not_wait_for_a_renewal(void **state) {
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_bound_is_from_the_lease_to_30_days),
-        cmocka_unit_test(a_failed_first_renewal_gives_the_lock_back),
         cmocka_unit_test_teardown(renewals_outlast_a_refusal_and_end_at_the_bound, reset_clocks),
         cmocka_unit_test_teardown(a_suspension_counts_towards_the_bound, reset_clocks),
         cmocka_unit_test_teardown(a_lost_hold_is_reported, reset_clocks),

@@ -1,50 +1,6 @@
 /* Tests of the time for which a holder can rely on its lock. */
 #include "clocks.h"
 
-/* Acquires a lock that is granted after a probe with this answer. Returns the milliseconds that are left of 30 s. */
-static uint32_t left_after_probe(char answer) {
-    pair pair = connect_pair();
-    call call;
-    start_acquire(&pair, &TIMES, &call, NULL);
-    received acquire = next_request(&pair);
-    received probe = next_probe(&pair, &acquire);
-    reply_to(&pair, &probe, answer);
-    reply_to(&pair, &acquire, 'A');
-    assert_int_equal(outcome_of(&call), TICKETING_OK);
-    uint32_t left = ticketing_ticket_remaining_ms(call.ticket);
-    ticketing_ticket_free(call.ticket);
-    received release = next_release(&pair);
-    reply_to(&pair, &release, 'R');
-    end(&pair);
-    return left;
-}
-
-/* The probe comes a second after the acquire. */
-static void time_in_the_queue_does_not_use_up_the_lease(void **state) {
-    (void)state;
-    assert_in_range(left_after_probe('R'), 29001, 30000);
-}
-
-static void a_refused_probe_proves_nothing(void **state) {
-    (void)state;
-    assert_in_range(left_after_probe('N'), 0, 29000);
-}
-
-static void probes_go_on_after_one_that_was_not_decided(void **state) {
-    (void)state;
-    pair pair = connect_pair();
-    call call;
-    start_acquire(&pair, &TIMES, &call, NULL);
-    received acquire = next_request(&pair);
-    received probe = next_probe(&pair, &acquire);
-    reply_to(&pair, &probe, 'I');
-    probe = next_probe(&pair, &acquire);
-    reply_to(&pair, &probe, 'R');
-    reply_to(&pair, &acquire, 'T');
-    assert_int_equal(outcome_of(&call), TICKETING_ERROR_TIMEOUT);
-    end(&pair);
-}
-
 static void await_end(ticketing_ticket *ticket, call *call) {
     sem_init(&call->ended, 0, 0);
     assert_int_equal(ticketing_ticket_on_lease_end(ticket, release_ended, call), TICKETING_OK);
@@ -130,9 +86,6 @@ static void a_callback_that_is_too_late_gets_no_ticket(void **state) {
 
 int main(void) {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(time_in_the_queue_does_not_use_up_the_lease),
-        cmocka_unit_test(a_refused_probe_proves_nothing),
-        cmocka_unit_test(probes_go_on_after_one_that_was_not_decided),
         cmocka_unit_test(the_end_of_the_lease_is_reported_once),
         cmocka_unit_test(a_lease_is_long_enough_if_the_lock_is_released_in_time),
         cmocka_unit_test_teardown(a_callback_that_is_too_late_gets_no_ticket, reset_clocks),

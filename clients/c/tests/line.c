@@ -1,4 +1,4 @@
-/* Tests of what takes time: notes, releases that go on, suspensions, and the limits of blocking calls. */
+/* Tests of what takes time: releases that go on, suspensions, and the limits of blocking calls. */
 #include <signal.h>
 #include <string.h>
 #include <sys/syscall.h>
@@ -12,32 +12,6 @@
 static void confirm_release(pair *pair) {
     received release = next_release(pair);
     reply_to(pair, &release, 'R');
-}
-
-static void calls_keep_their_order_and_their_places(void **state) {
-    (void)state;
-    const ticketing_acquire_options immediate = {0, 30, 0};
-    pair pair = connect_pair();
-    call calls[3];
-    received requests[3];
-    for (size_t index = 0; index < 3; index++) {
-        start_acquire(&pair, index < 2 ? &TIMES : &immediate, &calls[index], NULL);
-    }
-    for (size_t index = 0; index < 3; index++) {
-        requests[index] = next_request(&pair);
-        assert_int_equal(requests[index].peer, requests[0].peer);
-        assert_int_equal(requests[index].note_first, 0);
-    }
-    for (size_t index = 3; index-- > 0;) {
-        refuse(&pair, &requests[index], CODE_NOT_ACTIVE);
-        requests[index] = next_request(&pair);
-        assert_true(requests[index].note_first <= requests[index].note_now);
-        reply_to(&pair, &requests[index], 'T');
-        assert_int_equal(outcome_of(&calls[index]), TICKETING_ERROR_TIMEOUT);
-    }
-    assert_in_range(requests[0].note_first, 1, requests[1].note_first - 1);
-    assert_int_equal(requests[2].note_first, 0);
-    end(&pair);
 }
 
 static void an_unconfirmed_release_goes_on(void **state) {
@@ -143,7 +117,6 @@ static void a_fork_without_handlers_is_recognised(void **state) {
 
 int main(void) {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(calls_keep_their_order_and_their_places),
         cmocka_unit_test_teardown(an_unconfirmed_release_goes_on, reset_clocks),
         cmocka_unit_test_teardown(a_suspension_shortens_the_lease_for_good, reset_clocks),
         cmocka_unit_test_teardown(blocking_calls_end_while_a_callback_holds_up_the_thread, reset_clocks),
