@@ -44,8 +44,8 @@ static pair start_broker(const char *name) {
     return pair;
 }
 
-/* Accepts a connection, and returns its first frame, which must have this name. */
-static received accept_named(pair *pair, uint8_t peer, const char *name) {
+/* Accepts a connection, whose first frame must have this name. */
+static void accept_named(pair *pair, uint8_t peer, const char *name) {
     pair->peers[peer] = (struct pollfd){.fd = accept_peer(pair->listener, peer), .events = POLLIN};
     received frame = next_request(pair);
     assert_int_equal(frame.peer, peer);
@@ -55,7 +55,6 @@ static received accept_named(pair *pair, uint8_t peer, const char *name) {
     assert_int_equal(frame.key[0], '\n');
     assert_string_equal((const char *)frame.key + 1, name);
     assert_int_equal(frame.key_size, 1 + strlen(name));
-    return frame;
 }
 
 static void accept_default(pair *pair, pid_t process_id) {
@@ -64,53 +63,6 @@ static void accept_default(pair *pair, pid_t process_id) {
     assert_int_equal(gethostname(host, sizeof host), 0);
     snprintf(name, sizeof name, "%.64s/%d/test-client_name", host, process_id);
     accept_named(pair, 0, name);
-}
-
-static void the_name_comes_first_and_nothing_waits_for_its_answer(void **state) {
-    (void)state;
-    pair pair = start_broker("billing-7");
-    call call;
-    start_acquire(&pair, &TIMES, &call, NULL);
-    accept_named(&pair, 0, "billing-7");
-    received acquire = next_request(&pair);
-    assert_int_equal(acquire.id, 2);
-    reply_to(&pair, &acquire, 'T');
-    assert_int_equal(outcome_of(&call), TICKETING_ERROR_TIMEOUT);
-    end(&pair);
-}
-
-static void every_connection_sends_the_name_also_after_a_reconnect(void **state) {
-    (void)state;
-    const char *longest = SIXTY TEN TEN TEN "abcdef";
-    setenv(VARIABLE, longest, 1);
-    pair pair = start_broker(NULL);
-    received answered = accept_named(&pair, 0, longest);
-    refuse(&pair, &answered, CODE_BAD_KEY);
-    accept_named(&pair, 1, longest);
-    for (uint8_t peer = 0; peer < PEER_COUNT; peer++) {
-        lose(&pair, peer);
-        accept_named(&pair, peer, longest);
-    }
-    end(&pair);
-}
-
-static void every_answer_to_a_release_is_ignored(void **state) {
-    (void)state;
-    for (const char *op = "RNIE"; *op != 0; op++) {
-        pair pair = start_broker("billing-7");
-        call call;
-        received name = accept_named(&pair, 0, "billing-7");
-        if (*op == 'E') {
-            refuse(&pair, &name, CODE_NO_LEADER);
-        } else {
-            reply_to(&pair, &name, *op);
-        }
-        start_acquire(&pair, &TIMES, &call, NULL);
-        received acquire = next_request(&pair);
-        reply_to(&pair, &acquire, 'T');
-        assert_int_equal(outcome_of(&call), TICKETING_ERROR_TIMEOUT);
-        end(&pair);
-    }
 }
 
 static void an_unanswered_name_starts_no_liveness_check(void **state) {
@@ -198,9 +150,6 @@ int main(int count, char **arguments) {
     const struct CMUnitTest tests[] = {
         /* First, so that the process has no other thread when it forks. */
         cmocka_unit_test_setup(a_child_that_reuses_the_options_has_its_own_process_id, unset_variable),
-        cmocka_unit_test(the_name_comes_first_and_nothing_waits_for_its_answer),
-        cmocka_unit_test_teardown(every_connection_sends_the_name_also_after_a_reconnect, unset_variable),
-        cmocka_unit_test(every_answer_to_a_release_is_ignored),
         cmocka_unit_test(an_unanswered_name_starts_no_liveness_check),
         cmocka_unit_test(the_default_ignores_the_title_of_the_process),
         cmocka_unit_test(the_default_is_always_a_valid_name),

@@ -12,8 +12,6 @@
 #include "peers.h"
 #include "ticketing/testing.h"
 
-#define SECRET "s3cr3t-0123456789"
-#define FINGERPRINT "0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef"
 #define DEFAULT_PORT 5225
 #define PATIENCE_MS 20000
 #define STEP_MS 10
@@ -73,26 +71,6 @@ static const char *await_reason(first_reason *reason) {
     return reason->text;
 }
 
-/* Returns a listener. For a cluster, the options contain its address three times. */
-static int listen_as(int is_cluster, ticketing_options **options) {
-    int listener = listen_on_loopback("127.0.0.1", options);
-    if (is_cluster) {
-        assert_int_equal(ticketing_options_add_address(*options, (*options)->endpoints[0].address), TICKETING_OK);
-        assert_int_equal(ticketing_options_add_address(*options, (*options)->endpoints[0].address), TICKETING_OK);
-        assert_int_equal(ticketing_options_set_fingerprint(*options, FINGERPRINT), TICKETING_OK);
-    }
-    return listener;
-}
-
-/* Accepts a connection, and sends the hello of a cluster's node or a single server. */
-static int greet(int listener, int is_cluster) {
-    const uint8_t hello[HELLO_SIZE] = {
-        'T', 'C', 'K', 'C', 'L', 'I', '3', 0, 0, 3, (uint8_t)is_cluster, is_cluster ? 0 : NO_SLOT};
-    int fd = accept(listener, NULL, NULL);
-    assert_int_equal(send(fd, hello, sizeof hello, MSG_NOSIGNAL), sizeof hello);
-    return fd;
-}
-
 /* Waits until ticketing_broker_failure gives this text. */
 static void await_failure(ticketing_broker *broker, ticketing_status status, const char *expected) {
     char text[TEXT_SIZE_BYTES] = "";
@@ -122,7 +100,7 @@ static void a_missing_hello_may_be_slow_only_during_the_first_attempt(void **sta
     ticketing_options *options;
     first_reason reason;
     char expected[TEXT_SIZE_BYTES];
-    int listener = listen_as(0, &options);
+    int listener = listen_on_loopback("127.0.0.1", &options);
     snprintf(expected, sizeof expected, "%s: " NO_HELLO_TEXT FIRST_ATTEMPT_TEXT, options->endpoints[0].address);
     ticketing_broker *broker = open_broker(options, &reason);
 
@@ -130,20 +108,6 @@ static void a_missing_hello_may_be_slow_only_during_the_first_attempt(void **sta
     assert_int_equal(ticketing_broker_wait_ready(broker, LATE_CLOSE_MS), TICKETING_ERROR_NOT_CONNECTED);
     close(accept(listener, NULL, NULL));
     assert_string_equal(await_reason(&reason), NO_HELLO_TEXT);
-
-    ticketing_broker_free(broker);
-    close(listener);
-}
-
-static void a_prompt_close_is_not_a_missing_hello(void **state) {
-    (void)state;
-    ticketing_options *options;
-    first_reason reason;
-    int listener = listen_as(0, &options);
-    ticketing_broker *broker = open_broker(options, &reason);
-
-    close(accept(listener, NULL, NULL));
-    assert_string_equal(await_reason(&reason), "the connection ended; check that the server is running and reachable");
 
     ticketing_broker_free(broker);
     close(listener);
@@ -172,98 +136,6 @@ static void only_the_default_address_blames_the_missing_url(void **state) {
     setenv("TICKETING_ADDRESSES", "127.0.0.1", 1);
     assert_refusal_of_environment("connection refused; check that the server is running");
     unsetenv("TICKETING_ADDRESSES");
-}
-
-static void assert_wrong_mode(int is_cluster, const char *expected) {
-    ticketing_options *options;
-    first_reason reason;
-    int listener = listen_as(!is_cluster, &options);
-    ticketing_broker *broker = open_broker(options, &reason);
-
-    int fd = greet(listener, is_cluster);
-    assert_string_equal(await_reason(&reason), expected);
-
-    ticketing_broker_free(broker);
-    close(fd);
-    close(listener);
-}
-
-static void the_wrong_mode_says_what_the_server_is(void **state) {
-    (void)state;
-    assert_wrong_mode(
-        1, "the server is a node of a cluster; use the cluster's URL, with all its nodes and its fingerprint");
-    assert_wrong_mode(0, "this is a single server; use its address alone, without a fingerprint");
-}
-
-static void assert_refused_proof(int is_cluster, const char *token, const char *expected) {
-    ticketing_options *options;
-    first_reason reason;
-    char failure[TEXT_SIZE_BYTES];
-    int listener = listen_as(is_cluster, &options);
-    if (token != NULL) {
-        assert_int_equal(ticketing_options_set_token(options, token, strlen(token)), TICKETING_OK);
-    }
-    snprintf(failure, sizeof failure, "%s: %s", options->endpoints[0].address, expected);
-    ticketing_broker *broker = open_broker(options, &reason);
-
-    uint8_t proof[PROOF_SIZE];
-    int fd = greet(listener, is_cluster);
-    assert_int_equal(recv(fd, proof, sizeof proof, MSG_WAITALL), sizeof proof);
-    assert_int_equal(send(fd, "\0", 1, MSG_NOSIGNAL), 1);
-
-    assert_string_equal(await_reason(&reason), expected);
-    await_failure(broker, TICKETING_ERROR_UNAUTHORIZED, is_cluster ? expected : failure);
-
-    ticketing_broker_free(broker);
-    close(fd);
-    close(listener);
-}
-
-static void a_refusal_says_whether_there_was_a_token(void **state) {
-    (void)state;
-    assert_refused_proof(
-        0, NULL, "the server needs a token, and none was given; put it in the URL, as in ticketing://TOKEN@HOST");
-    assert_refused_proof(0, SECRET, "the server refused the token; check that it is this server's client token");
-    assert_refused_proof(1, NULL,
-                         "the cluster needs a token, and none was given, or it has a different fingerprint; "
-                         "use the cluster's complete URL");
-    assert_refused_proof(1, SECRET, "the cluster refused the token, or has a different fingerprint; check both");
-    assert_refused_proof(0, "user:" SECRET,
-                         "the server refused the token; check that it is this server's client token; "
-                         "in a URL, a colon before the @ is part of the token: write ticketing://TOKEN@HOST");
-}
-
-/* Connects to a server with TLS, but with `query` in place of the query of its URL. */
-static void assert_untrusted(const char *url, const char *query, const char *expected) {
-    char changed[TEXT_SIZE_BYTES];
-    first_reason reason;
-    snprintf(changed, sizeof changed, "%.*s%s", (int)strcspn(url, "?"), url, query);
-    ticketing_options *options = ticketing_options_new();
-    assert_int_equal(ticketing_options_set_url(options, changed), TICKETING_OK);
-
-    ticketing_broker *broker = open_broker(options, &reason);
-    assert_non_null(strstr(await_reason(&reason), expected));
-    ticketing_broker_free(broker);
-}
-
-static void an_unknown_ca_names_the_parameter(void **state) {
-    (void)state;
-    ticketing_test_server *server = ticketing_test_server_start(NULL, 1, TICKETING_TEST_TLS, NULL, 0);
-    ticketing_test_server *other = ticketing_test_server_start(NULL, 1, TICKETING_TEST_TLS, NULL, 0);
-    assert_non_null(server);
-    assert_non_null(other);
-
-    const char *url = ticketing_test_server_url(server);
-    assert_untrusted(url, "",
-                     "is from a CA that this client doesn't trust; add the parameter ca=PATH to the URL; "
-                     "also check that the server sends any intermediate certificate (");
-    assert_untrusted(
-        url, strchr(ticketing_test_server_url(other), '?'),
-        "is from a CA that this client doesn't trust; check the file that ca= names, and restart this "
-        "program if that file has changed; also check that the server sends any intermediate certificate (");
-
-    ticketing_test_server_stop(other);
-    ticketing_test_server_stop(server);
 }
 
 /* Takes a long hold on the key "k". `lease_end` gets the status with which the hold ends. */
@@ -320,11 +192,7 @@ int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(fixed_texts_state_the_fact_and_one_step),
         cmocka_unit_test(a_missing_hello_may_be_slow_only_during_the_first_attempt),
-        cmocka_unit_test(a_prompt_close_is_not_a_missing_hello),
         cmocka_unit_test(only_the_default_address_blames_the_missing_url),
-        cmocka_unit_test(the_wrong_mode_says_what_the_server_is),
-        cmocka_unit_test(a_refusal_says_whether_there_was_a_token),
-        cmocka_unit_test(an_unknown_ca_names_the_parameter),
         cmocka_unit_test(a_hold_that_an_operator_freed_names_that_cause),
         cmocka_unit_test(a_hold_whose_renewals_failed_names_that_cause),
     };

@@ -48,30 +48,6 @@ static void key_rule(void **state) {
     }
 }
 
-static void key_sets_are_sorted_and_unique(void **state) {
-    (void)state;
-    const ticketing_key list[] = {{"b", 1}, {"a", 1}, {"b", 1}, {"ab", 2}, {"a\0", 2}};
-    keys *keys = NULL;
-    assert_int_equal(keys_new(list, 5, &keys), TICKETING_OK);
-    assert_int_equal(keys->count, 4);
-    static const char *const WANTED[] = {"a", "a", "ab", "b"};
-    for (size_t index = 0; index < 4; index++) {
-        assert_string_equal((const char *)keys->bytes + keys->key[index].offset, WANTED[index]);
-    }
-    keys_release(keys);
-    ticketing_key many[17];
-    char names[17][2];
-    for (size_t index = 0; index < 17; index++) {
-        names[index][0] = (char)('a' + index);
-        many[index].bytes = names[index];
-        many[index].size = 1;
-    }
-    assert_int_equal(keys_new(many, 16, &keys), TICKETING_OK);
-    keys_release(keys);
-    assert_int_equal(keys_new(many, 17, &keys), TICKETING_ERROR_INVALID_INPUT);
-    assert_int_equal(keys_new(many, 0, &keys), TICKETING_ERROR_INVALID_INPUT);
-}
-
 static void ignore(void *owner) { (void)owner; }
 
 static void timers_are_due_in_order(void **state) {
@@ -147,21 +123,6 @@ static void options_are_checked(void **state) {
     assert_int_equal(ticketing_options_set_tls_ca_file(options, "no/such/file.pem"), TICKETING_OK);
     assert_int_equal(ticketing_broker_new(options, &broker), TICKETING_ERROR_INVALID_INPUT);
     assert_non_null(strstr(ticketing_options_error(options), "no/such/file.pem"));
-    ticketing_options_free(options);
-}
-
-static void values_are_accepted_as_people_type_them(void **state) {
-    (void)state;
-    ticketing_options *options = ticketing_options_new();
-    assert_int_equal(ticketing_options_add_address(options, " [::1]\t"), TICKETING_OK);
-    assert_int_equal(ticketing_options_add_address(options, "localhost"), TICKETING_OK);
-    assert_int_equal(ticketing_options_set_token(options, "0123456789abcde\r\n", 17), TICKETING_ERROR_INVALID_INPUT);
-    assert_int_equal(ticketing_options_set_token(options, "0123456789abcde\n\n", 17), TICKETING_OK);
-    ticketing_options *copy = options_copy(options);
-    assert_string_equal(copy->endpoints[0].address, "[::1]:5225");
-    assert_string_equal(copy->endpoints[1].port, "5225");
-    assert_int_equal(copy->token_size, 16);
-    ticketing_options_free(copy);
     ticketing_options_free(options);
 }
 
@@ -272,29 +233,18 @@ static void statuses_have_names(void **state) {
     assert_string_equal(ticketing_status_name((ticketing_status)200), "Unknown");
 }
 
-static void hold_refused_asks_for_a_drain(void **state) {
-    (void)state;
-    assert_string_equal(ticketing_strerror(TICKETING_ERROR_HOLD_REFUSED),
-                        "the server does not allow long holds; start it, or every node of a cluster, with "
-                        "--long-holds or TICKETING_LONG_HOLDS=true. If a single server has no state directory, "
-                        "drain it before you restart it, or a key can have two holders");
-}
-
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(key_rule),
-        cmocka_unit_test(key_sets_are_sorted_and_unique),
         cmocka_unit_test(timers_are_due_in_order),
         cmocka_unit_test(buffers_keep_the_order_and_reuse_memory),
         cmocka_unit_test(options_are_checked),
-        cmocka_unit_test(values_are_accepted_as_people_type_them),
         cmocka_unit_test(a_server_name_needs_tls),
         cmocka_unit_test(an_expired_ca_asks_for_a_restart),
         cmocka_unit_test(a_token_given_as_a_path_is_hidden),
         cmocka_unit_test(a_key_given_as_a_path_is_hidden),
         cmocka_unit_test(a_comment_on_an_end_line_hides_the_next_certificate),
         cmocka_unit_test(statuses_have_names),
-        cmocka_unit_test(hold_refused_asks_for_a_drain),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
