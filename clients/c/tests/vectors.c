@@ -26,42 +26,6 @@ static size_t unhex(const char *hex, uint8_t *bytes) {
 
 static uint64_t number(size_t word) { return strtoull(words[word], NULL, 10); }
 
-static int check_request(void) {
-    static uint8_t blocks[16][BYTES_SIZE_MAX];
-    ticketing_key list[16];
-    uint8_t wanted[BYTES_SIZE_MAX];
-    uint8_t frame[REQUEST_SIZE_MAX];
-    keys *keys = NULL;
-    size_t count = word_count - 7;
-    for (size_t index = 0; index < count; index++) {
-        list[index].size = unhex(words[7 + index], blocks[index]);
-        list[index].bytes = blocks[index];
-    }
-    if (keys_new(list, count, &keys) != TICKETING_OK) {
-        return 0;
-    }
-    char op = words[3][0];
-    size_t size = op == 'A' || op == 'S'
-                      ? protocol_acquire(frame, number(4), (uint8_t)number(5), (uint8_t)number(6), keys)
-                      : protocol_release(frame, number(4), number(5), keys);
-    keys_release(keys);
-    return size == unhex(words[2], wanted) && memcmp(frame, wanted, size) == 0;
-}
-
-static int check_reply(void) {
-    uint8_t bytes[BYTES_SIZE_MAX];
-    reply reply;
-    size_t size = unhex(words[2], bytes);
-    unsigned voter_count = (unsigned)number(3);
-    for (size_t cut = 0; cut < size; cut++) {
-        if (protocol_decode(bytes, cut, voter_count, &reply) != 0) {
-            return 0;
-        }
-    }
-    return protocol_decode(bytes, size, voter_count, &reply) == (int)size && reply.op == words[4][0] &&
-           reply.request_id == number(5) && reply.token == number(6) && reply.detail == number(7);
-}
-
 static int check_bad_reply(void) {
     uint8_t bytes[BYTES_SIZE_MAX];
     reply reply;
@@ -141,14 +105,8 @@ static int check_retryable(void) {
 static int check(void) {
     uint8_t bytes[BYTES_SIZE_MAX];
     const char *what = words[0];
-    if (strcmp(what, "request") == 0) {
-        return check_request();
-    }
     if (strcmp(what, "bad-key") == 0) {
         return !key_is_valid(bytes, unhex(words[2], bytes));
-    }
-    if (strcmp(what, "reply") == 0) {
-        return check_reply();
     }
     if (strcmp(what, "bad-reply") == 0) {
         return check_bad_reply();

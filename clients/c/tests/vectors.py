@@ -7,27 +7,19 @@ import subprocess
 import sys
 
 
-def keys(fields):
-    return [fields["key_hex"]] if "key_hex" in fields else fields["keys_hex"]
-
-
 def line(case):
-    """Returns the line for a vector, or None if it does not apply to a client."""
+    """Returns the line for a vector, or None if it is not checked here."""
     ok = case["expect"] == "ok"
     fields = case.get("fields", {})
     what = case["direction"]
     data = case["hex"] or "-"
-    if what == "request" and ok:
-        number = f"{fields['wait']} {fields['lease']}" if fields["op"] in "AS" else f"{fields['token']} 0"
-        return f"request {case['id']} {data} {fields['op']} {fields['request_id']} {number} {' '.join(keys(fields))}"
+    if what in ("request", "reply") and ok:
+        # The conformance scenarios replay all of these.
+        return None
     if what == "request":
         # Of the invalid requests, this client's API can express only invalid keys.
         is_bad_key = str(case.get("code")) == "1" and "key_hex" in fields
         return f"bad-key {case['id']} {fields['key_hex'] or '-'}" if is_bad_key else None
-    if what == "reply" and ok:
-        detail = fields.get("slot", fields.get("code", "0"))
-        rest = f"{fields.get('request_id', '0')} {fields.get('token', '0')} {detail}"
-        return f"reply {case['id']} {data} {case['voter_count']} {fields['op']} {rest}"
     if what == "reply":
         requests = " ".join(case.get("requests_hex", []))
         kind = "uncorrelated" if case["layer"] == "correlation" else "bad-reply"
@@ -49,7 +41,7 @@ def main():
         topic = json.loads(path.read_text())
         assert len(topic["cases"]) == topic["case_count"], path
         lines += [text for text in map(line, topic["cases"]) if text is not None]
-    assert len(lines) > 300, len(lines)
+    assert len(lines) > 150, len(lines)
     errors = json.loads(pathlib.Path(folder, "inputs/errors.json").read_text())
     # Only C has these statuses.
     errors += [{"error": name, "retryable": False} for name in ("Ok", "NotHeld", "Resources")]
