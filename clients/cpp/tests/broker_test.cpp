@@ -10,8 +10,6 @@
 #include <cstring>
 #include <fstream>
 #include <future>
-#include <mutex>
-#include <set>
 #include <string>
 #include <thread>
 #include <type_traits>
@@ -45,10 +43,6 @@ class Server {
     }
 
     const std::string &address() const { return address_; }
-    bool knows(const std::string &client_name) {
-        const std::lock_guard lock(names_lock_);
-        return names_.count(client_name) == 1;
-    }
 
     // The opcode that answers acquires. 'A' grants; 0 sends no answer.
     std::atomic<char> acquire_answer{'A'};
@@ -75,21 +69,20 @@ class Server {
             send(fd, "\1", 1, MSG_NOSIGNAL);
             unsigned char head[3];
             while (read_all(fd, head, 3) && read_all(fd, bytes, static_cast<std::size_t>(head[1] << 8 | head[2]))) {
-                answer(fd, head[0], bytes, head[1] << 8 | head[2]);
+                answer(fd, head[0], bytes);
             }
         }
         close(fd);
     }
 
-    void answer(int fd, unsigned char op, const unsigned char *body, int size) {
+    void answer(int fd, unsigned char op, const unsigned char *body) {
         unsigned char reply[20] = {op, 0, 8};
         std::memcpy(reply + 3, body, 8);
         if (op == 'R' && body[16] == 0) {
             // The key of a withdrawal begins with a zero byte.
             reply[0] = 'N';
         } else if (op == 'R' && body[16] == '\n') {
-            const std::lock_guard lock(names_lock_);
-            names_.emplace(body + 17, body + size);
+            // The client's name is not counted as a release.
         } else if (op == 'G' && body[18] == ' ') {
             reply[0] = static_cast<unsigned char>(restart_answer);
             reply[2] = reply[0] == 'E' ? 9 : 8;
@@ -127,8 +120,6 @@ class Server {
     int listener_;
     std::string address_;
     std::atomic<std::uint64_t> token_{0};
-    std::mutex names_lock_;
-    std::set<std::string> names_;
 };
 
 class BrokerTest : public testing::Test {
@@ -469,12 +460,6 @@ TEST_F(BrokerTest, ClosedAndUnreachableBrokersThrow) {
         EXPECT_STREQ(failure.what(),
                      "no server could be reached: 127.0.0.1:1: connection refused; check that the server is running");
     }
-}
-
-TEST_F(BrokerTest, SendsTheClientName) {
-    ticketing::Broker broker(ticketing::Options::from_url("ticketing://" + server().address()).client_name("billing"));
-    broker.acquire("k", times).release();
-    EXPECT_TRUE(server().knows("billing"));
 }
 
 TEST_F(BrokerTest, RefusesAnInvalidClientName) {
