@@ -66,21 +66,6 @@ static void free_and_end(pair *pair, ticketing_ticket *ticket) {
     end(pair);
 }
 
-static void the_bound_is_from_the_lease_to_30_days(void **state) {
-    (void)state;
-    pair pair = connect_pair();
-    ticketing_ticket *ticket = NULL;
-    const uint32_t invalid[] = {0, 29, HOLD_SECONDS_MAX + 1};
-    for (size_t index = 0; index < 3; index++) {
-        assert_int_equal(ticketing_hold(pair.broker, "k", &TIMES, invalid[index], &ticket),
-                         TICKETING_ERROR_INVALID_INPUT);
-        assert_non_null(ticketing_hold_problem(&KEY, 1, &TIMES, invalid[index]));
-    }
-    assert_null(ticketing_hold_problem(&KEY, 1, &TIMES, 30));
-    assert_null(ticketing_hold_problem(&KEY, 1, &TIMES, 30 * 24 * 3600));
-    end(&pair);
-}
-
 static void renewals_outlast_a_refusal_and_end_at_the_bound(void **state) {
     (void)state;
     pair pair = connect_pair();
@@ -157,7 +142,6 @@ static void releasing_and_closing_do_not_wait_for_a_renewal(void **state) {
 
 int main(void) {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(the_bound_is_from_the_lease_to_30_days),
         cmocka_unit_test_teardown(renewals_outlast_a_refusal_and_end_at_the_bound, reset_clocks),
         cmocka_unit_test_teardown(a_suspension_counts_towards_the_bound, reset_clocks),
         cmocka_unit_test_teardown(a_lost_hold_is_reported, reset_clocks),

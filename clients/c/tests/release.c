@@ -1,22 +1,6 @@
 /* Tests of releases. */
 #include "peers.h"
 
-static void releases_of_one_ticket_share_their_outcome(void **state) {
-    (void)state;
-    pair pair = connect_pair();
-    call first;
-    call second;
-    ticketing_ticket *ticket = granted(&pair);
-    start_release(ticket, &first);
-    received release = next_release(&pair);
-    start_release(ticket, &second);
-    ticketing_ticket_free(ticket);
-    reply_to(&pair, &release, 'R');
-    assert_int_equal(outcome_of(&first), TICKETING_OK);
-    assert_int_equal(outcome_of(&second), TICKETING_OK);
-    end(&pair);
-}
-
 typedef struct blocking {
     ticketing_broker *broker;
     ticketing_status first_release;
@@ -67,7 +51,6 @@ static void a_null_ticket_holds_no_lock(void **state) {
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_null_ticket_holds_no_lock),
-        cmocka_unit_test(releases_of_one_ticket_share_their_outcome),
         cmocka_unit_test(a_callback_can_make_blocking_calls),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

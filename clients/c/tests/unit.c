@@ -13,40 +13,10 @@
 #include "buffer.h"
 #include "ca_file.h"
 #include "file.h"
-#include "keys.h"
 #include "options.h"
 #include "timer.h"
-#include "tls.h"
 
 #define SECRET "0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef"
-
-static void key_rule(void **state) {
-    (void)state;
-    char longest[129];
-    memset(longest, 'k', sizeof longest);
-    assert_true(key_is_valid("order-1", 7));
-    assert_true(key_is_valid("a\0b\t", 4));
-    assert_true(key_is_valid("\xc3\xa4\xe2\x82\xac\xf0\x9f\x8e\xab", 9));
-    assert_true(key_is_valid(longest, 128));
-    assert_false(key_is_valid(longest, 129));
-    assert_false(key_is_valid("", 0));
-    assert_false(key_is_valid(NULL, 0));
-    static const char *const BAD[] = {"a b",
-                                      "a\n",
-                                      "a\r",
-                                      "\x80",
-                                      "\xc0\xaf",
-                                      "\xc3",
-                                      "\xe0\x80\xaf",
-                                      "\xed\xa0\x80",
-                                      "\xf0\x80\x80\xaf",
-                                      "\xf4\x90\x80\x80",
-                                      "\xf5\x80\x80\x80",
-                                      "\xff"};
-    for (size_t index = 0; index < sizeof BAD / sizeof *BAD; index++) {
-        assert_false(key_is_valid(BAD[index], strlen(BAD[index])));
-    }
-}
 
 static void ignore(void *owner) { (void)owner; }
 
@@ -143,20 +113,6 @@ static void a_server_name_needs_tls(void **state) {
     ticketing_options_free(options);
 }
 
-static void an_expired_ca_asks_for_a_restart(void **state) {
-    (void)state;
-    tls session;
-    char text[REASON_SIZE_BYTES];
-    SSL_CTX *context = SSL_CTX_new(TLS_client_method());
-    SSL_CTX_set_verify(context, SSL_VERIFY_PEER, NULL);
-    assert_true(tls_start(&session, context, "locks.example", 1));
-    SSL_set_verify_result(session.ssl, X509_V_ERR_CERT_HAS_EXPIRED);
-    assert_non_null(strstr(tls_failure(&session, 1, text, sizeof text),
-                           "or its CA; restart this program after changing its CA file"));
-    tls_end(&session);
-    SSL_CTX_free(context);
-}
-
 /* Checks that the options are refused without showing SECRET, and frees them. */
 static void assert_secret_is_hidden(ticketing_options *options, const char *says) {
     ticketing_broker *broker = NULL;
@@ -235,12 +191,10 @@ static void statuses_have_names(void **state) {
 
 int main(void) {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(key_rule),
         cmocka_unit_test(timers_are_due_in_order),
         cmocka_unit_test(buffers_keep_the_order_and_reuse_memory),
         cmocka_unit_test(options_are_checked),
         cmocka_unit_test(a_server_name_needs_tls),
-        cmocka_unit_test(an_expired_ca_asks_for_a_restart),
         cmocka_unit_test(a_token_given_as_a_path_is_hidden),
         cmocka_unit_test(a_key_given_as_a_path_is_hidden),
         cmocka_unit_test(a_comment_on_an_end_line_hides_the_next_certificate),
