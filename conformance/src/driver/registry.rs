@@ -60,8 +60,8 @@ pub(crate) fn parse(text: &str, root: &Path) -> Result<Vec<Language>, String> {
     Ok(languages)
 }
 
-/// Returns the client that a driver calls. A name with a dash, such as `python-blocking`, is another
-/// mode of the client before the dash.
+/// Returns the client that a driver calls. A name with a dash, such as `python-blocking`, is
+/// another mode of the client before the dash.
 pub(crate) fn client_of(driver: &str) -> &str {
     driver.split_once('-').map_or(driver, |(client, _)| client)
 }

@@ -53,6 +53,7 @@ pub(super) fn scenarios() -> Vec<Scenario> {
         let words = Words { says, omits };
         Scenario::new(group, name, move |context| refused(context, identity.clone(), words))
     };
+    let late = |name, options| Scenario::new(group, name, move |it| late_grant(it, options));
     let (single, cluster) = (Identity::single, || Identity::cluster(3));
 
     vec![
@@ -108,16 +109,10 @@ pub(super) fn scenarios() -> Vec<Scenario> {
         Scenario::new(group, "no-leader", no_leader),
         Scenario::new(group, "indeterminate", indeterminate),
         Scenario::new(group, "release-unconfirmed", release_unconfirmed).except(&["cpp"]),
-        Scenario::new(group, "lease-ran-out-without-a-budget", |context| late_grant(context, "")),
-        Scenario::new(group, "lease-ran-out-with-a-budget", |context| {
-            late_grant(context, "budget_ms=500")
-        }),
-        Scenario::new(group, "hold-ran-out-without-a-budget", |context| {
-            late_grant(context, "hold_max=60")
-        }),
-        Scenario::new(group, "hold-ran-out-with-a-budget", |context| {
-            late_grant(context, "hold_max=60 budget_ms=500")
-        }),
+        late("lease-ran-out-without-a-budget", ""),
+        late("lease-ran-out-with-a-budget", "budget_ms=500"),
+        late("hold-ran-out-without-a-budget", "hold_max=60"),
+        late("hold-ran-out-with-a-budget", "hold_max=60 budget_ms=500"),
         Scenario::new(group, "wait-in-milliseconds", wait_in_milliseconds).except(WAITS_WITH_UNITS),
     ]
 }
