@@ -22,9 +22,15 @@ import java.util.concurrent.CompletionException;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
 import java.util.concurrent.atomic.AtomicInteger;
+import java.util.function.Supplier;
 import java.util.stream.Collectors;
 
-/** The conformance driver, which calls the public API. The contract is conformance/DRIVER.md. */
+/**
+ * The conformance driver, which calls the public API. The contract is conformance/DRIVER.md.
+ *
+ * <p>The commands for acquires and releases use the asynchronous calls, or the blocking ones with the argument
+ * {@code blocking}. The commands {@code ready}, {@code close}, {@code block} and {@code pairs} always block.
+ */
 public final class ConformanceDriver {
     private static final Map<String, Set<String>> KNOWN = Map.ofEntries(
             Map.entry("open", Set.of(
@@ -46,7 +52,8 @@ public final class ConformanceDriver {
             Map.entry("close", Set.of("broker")),
             Map.entry("pairs", Set.of("broker", "key", "callers", "count", "shared")));
 
-    private static final Set<String> EXPLAINING = Set.of("open", "ready", "acquire", "acquire-set");
+    private static final Set<String> EXPLAINING =
+            Set.of("open", "ready", "acquire", "acquire-set", "block", "release");
 
     /** The tags of the commands whose errors come with their messages. */
     private final Set<String> explained = ConcurrentHashMap.newKeySet();
@@ -54,7 +61,10 @@ public final class ConformanceDriver {
     private final Map<String, Broker> brokers = new ConcurrentHashMap<>();
     private final Map<String, EventCounter> events = new ConcurrentHashMap<>();
     private final Map<String, Ticket> tickets = new ConcurrentHashMap<>();
-    private final Map<String, CompletableFuture<Ticket>> pending = new ConcurrentHashMap<>();
+    /** The action that cancels each pending acquire. */
+    private final Map<String, Runnable> cancellers = new ConcurrentHashMap<>();
+
+    private final boolean isBlocking;
     private final ExecutorService threads = Executors.newCachedThreadPool();
     private final PrintStream out = new PrintStream(System.out, false, StandardCharsets.UTF_8);
 
@@ -62,16 +72,18 @@ public final class ConformanceDriver {
         private static final long serialVersionUID = 1L;
     }
 
-    private ConformanceDriver() {}
+    private ConformanceDriver(boolean isBlocking) {
+        this.isBlocking = isBlocking;
+    }
 
     /**
      * Runs until standard input ends.
      *
-     * @param args none
+     * @param args none, or {@code blocking}
      * @throws IOException when standard input fails
      */
     public static void main(String[] args) throws IOException {
-        new ConformanceDriver().run();
+        new ConformanceDriver(List.of(args).contains("blocking")).run();
     }
 
     private void run() throws IOException {
@@ -122,10 +134,10 @@ public final class ConformanceDriver {
             case "acquire", "acquire-set" -> acquire(verb, tag, options);
             case "block" -> later(tag, () -> block(options));
             case "cancel" -> {
-                find(pending, options.get("target")).cancel(false);
+                find(cancellers, options.get("target")).run();
                 print(tag, "ok");
             }
-            case "release" -> report(tag, find(tickets, options.get("ticket")).releaseAsync()
+            case "release" -> report(tag, release(find(tickets, options.get("ticket")))
                     .thenApply(outcome -> outcome == ReleaseOutcome.RELEASED ? "released" : "not-held"));
             case "lease-end" -> report(
                     tag, find(tickets, options.get("ticket")).leaseEnd().thenApply(end -> "ended"));
@@ -195,20 +207,37 @@ public final class ConformanceDriver {
     }
 
     private void acquire(String verb, String tag, Map<String, String> options) {
+        Broker broker = broker(options);
         AcquireOptions times = times(options);
-        if (options.containsKey("drop")) {
-            find(tickets, options.get("drop")).abandon();
+        boolean isSet = verb.equals("acquire-set");
+        List<String> keys = keys(options.get(isSet ? "keys" : "key"));
+        Runnable drop = options.containsKey("drop") ? find(tickets, options.get("drop"))::abandon : () -> {};
+
+        CompletableFuture<Ticket> future;
+        if (isBlocking) {
+            Supplier<Ticket> call = () -> {
+                drop.run();
+                return isSet ? broker.acquireSet(keys, times) : broker.acquire(keys.getFirst(), times);
+            };
+            // The thread isn't pooled, so a late interrupt can't hit another call.
+            future = CompletableFuture.supplyAsync(
+                    call, task -> cancellers.put(tag, Thread.ofPlatform().start(task)::interrupt));
+        } else {
+            drop.run();
+            future = isSet ? broker.acquireSetAsync(keys, times) : broker.acquireAsync(keys.getFirst(), times);
+            cancellers.put(tag, () -> future.cancel(false));
         }
-        CompletableFuture<Ticket> future = verb.equals("acquire")
-                ? broker(options).acquireAsync(key(options.get("key")), times)
-                : broker(options).acquireSetAsync(keys(options.get("keys")), times);
-        pending.put(tag, future);
+
         report(tag, future.thenApply(ticket -> {
             tickets.put(tag, ticket);
             return "granted token=" + Long.toUnsignedString(ticket.token()) + " remaining_ms="
                     + ticket.remaining().toMillis();
         }));
-        future.whenComplete((ticket, failure) -> pending.remove(tag));
+        future.whenComplete((ticket, failure) -> cancellers.remove(tag));
+    }
+
+    private CompletableFuture<ReleaseOutcome> release(Ticket ticket) {
+        return isBlocking ? CompletableFuture.supplyAsync(ticket::release, threads) : ticket.releaseAsync();
     }
 
     private String pairs(Map<String, String> options) {
@@ -340,7 +369,7 @@ public final class ConformanceDriver {
         return found;
     }
 
-    private void later(String tag, java.util.function.Supplier<String> action) {
+    private void later(String tag, Supplier<String> action) {
         report(tag, CompletableFuture.supplyAsync(action, threads));
     }
 
