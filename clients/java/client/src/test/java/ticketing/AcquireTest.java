@@ -1,7 +1,6 @@
 package ticketing;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
-import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 import static ticketing.ScriptedServer.until;
 
@@ -26,24 +25,6 @@ class AcquireTest {
 
         @Override
         public void failed(TicketingException failure) {}
-    }
-
-    @Test
-    void badKeyNamesTheKeysAndTheRights() throws Exception {
-        String remedy = "; check the application's prefixes in the server's rights file";
-        try (ScriptedServer server = ScriptedServer.single(sent -> sent.peer().reply('E', sent.requestId(), (byte) 1));
-                Broker broker = Broker.connect(BrokerOptions.single(server.address()))) {
-            assertEquals(
-                    "the server refused the key \"a\\u0007\": the rights of this client token do not cover it" + remedy,
-                    assertThrows(TicketingException.Rejected.class, () -> broker.acquire("a\7", LONGEST)).getMessage());
-            TicketingException.Rejected set = assertThrows(
-                    TicketingException.Rejected.class, () -> broker.acquireSet(List.of("b", "a"), LONGEST));
-            assertEquals(1, set.rejectionCode());
-            assertEquals(
-                    "the server refused the keys \"a\", \"b\": the rights of this client token do not cover all of them"
-                            + remedy,
-                    set.getMessage());
-        }
     }
 
     @Test

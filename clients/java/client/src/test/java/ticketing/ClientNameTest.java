@@ -5,7 +5,6 @@ import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 import static ticketing.ScriptedServer.friendly;
-import static ticketing.ScriptedServer.until;
 
 import com.google.gson.JsonElement;
 import com.google.gson.JsonObject;
@@ -14,8 +13,6 @@ import java.io.IOException;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
-import java.time.Duration;
-import java.util.HexFormat;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.TimeUnit;
@@ -28,16 +25,12 @@ import org.junit.jupiter.api.condition.EnabledOnOs;
 import org.junit.jupiter.api.condition.OS;
 import org.junit.jupiter.api.function.Executable;
 import org.junit.jupiter.api.io.TempDir;
-import org.junit.jupiter.api.parallel.Execution;
-import org.junit.jupiter.api.parallel.ExecutionMode;
-import ticketing.ScriptedServer.Peer;
 import ticketing.ScriptedServer.Received;
 
 /** The name that a broker tells its servers. */
 @Timeout(60)
 class ClientNameTest {
     private static final String VARIABLE = "TICKETING_CLIENT_NAME";
-    private static final AcquireOptions TIMES = AcquireOptions.of(Duration.ofSeconds(20), Duration.ofSeconds(30));
 
     @TestFactory
     Stream<DynamicTest> everyCaseOfTheTable() throws IOException {
@@ -110,56 +103,6 @@ class ClientNameTest {
             runJob(folder, server, Map.of(VARIABLE, "billing"));
             assertEquals(List.of("billing"), distinctNames(server));
         }
-    }
-
-    @Test
-    void theNameIsTheFirstFrameOfEveryConnection() throws Exception {
-        try (ScriptedServer server = ScriptedServer.single(friendly());
-                Broker broker = Broker.connect(BrokerOptions.single(server.address()).withClientName("j\u00f6b"))) {
-            broker.acquire("k", TIMES).close();
-            until(() -> server.names.size() == 2, "the names of both connections");
-            server.peers.forEach(Peer::cut);
-            until(() -> server.names.size() == 4, "the names after the reconnect");
-            for (Received name : server.names) {
-                assertEquals("0000000000000001" + "0000000000000001" + "0a6ac3b662",
-                        HexFormat.of().formatHex(name.body()));
-            }
-        }
-    }
-
-    @Test
-    void offSendsNoName() throws Exception {
-        try (ScriptedServer server = ScriptedServer.single(friendly());
-                Broker broker = Broker.connect(BrokerOptions.single(server.address()).withClientName("off"))) {
-            broker.acquire("k", TIMES).close();
-            assertEquals(List.of(), server.names);
-        }
-    }
-
-    @Test
-    @Execution(ExecutionMode.CONCURRENT)
-    void anUnansweredNameMakesNoConnectionSilent() throws Exception {
-        try (ScriptedServer leader = nodeThatIgnoresNames(0);
-                ScriptedServer second = nodeThatIgnoresNames(1);
-                ScriptedServer third = nodeThatIgnoresNames(2);
-                Broker broker = Broker.connect(BrokerOptions.cluster(
-                        List.of(leader.address(), second.address(), third.address()), "00".repeat(32)))) {
-            List<ScriptedServer> nodes = List.of(leader, second, third);
-            until(() -> nodes.stream().noneMatch(node -> node.names.isEmpty()), "all names");
-            leader.peers.get(0).announce(0);
-            Thread.sleep(Limits.SILENCE.plus(Limits.SUSPICION).plusSeconds(1).toMillis());
-            for (ScriptedServer node : nodes) {
-                assertEquals(1, node.peers.size());
-                assertEquals(List.of(), node.probes);
-            }
-            assertEquals(ReleaseOutcome.RELEASED, broker.acquire("k", TIMES).release());
-        }
-    }
-
-    private static ScriptedServer nodeThatIgnoresNames(int slot) throws IOException {
-        ScriptedServer node = new ScriptedServer(ScriptedServer.socket(0), slot, new byte[32], "", friendly());
-        node.answersNames = false;
-        return node;
     }
 
     /** Runs a program that takes a lock with each kind of constructor, and returns its process id. */

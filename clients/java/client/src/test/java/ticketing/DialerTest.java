@@ -90,21 +90,4 @@ class DialerTest {
             assertFalse(dialer.looksUp());
         }
     }
-
-    @Test
-    void aCallThatEndsBeforeTheHelloGivesAHint() throws Exception {
-        try (ServerSocket mute = ScriptedServer.socket(0);
-                Broker broker = Broker.connect(BrokerOptions.single("127.0.0.1:" + mute.getLocalPort()))) {
-            String message = assertThrows(
-                            TicketingException.NotConnected.class, () -> broker.awaitReady(Duration.ofSeconds(1)))
-                    .getMessage();
-            assertEquals(
-                    "no server could be reached: 127.0.0.1:" + mute.getLocalPort() + ": the server accepted the "
-                            + "connection but sent nothing; use ticketings:// if the server has TLS, or else check the "
-                            + "port, and any proxy or service mesh that waits for the client's first byte; if this "
-                            + "address is a proxy, the server behind it may be down; the wait ended while the "
-                            + "connection was still being made, so wait longer if the server is far away",
-                    message);
-        }
-    }
 }

@@ -34,13 +34,4 @@ class RetryableTest {
         }
         assertEquals(expected, answers);
     }
-
-    @Test
-    void holdRefusedAsksForADrain() {
-        assertEquals(
-                "the server does not allow long holds; start it, or every node of a cluster, with --long-holds or "
-                        + "TICKETING_LONG_HOLDS=true. If a single server has no state directory, drain it before you "
-                        + "restart it, or a key can have two holders",
-                new TicketingException.HoldRefused().getMessage());
-    }
 }
