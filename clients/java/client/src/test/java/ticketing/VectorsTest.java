@@ -2,7 +2,6 @@ package ticketing;
 
 import static org.junit.jupiter.api.Assertions.assertArrayEquals;
 import static org.junit.jupiter.api.Assertions.assertEquals;
-import static org.junit.jupiter.api.Assertions.assertNull;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
@@ -16,16 +15,13 @@ import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.ArrayList;
-import java.util.Arrays;
-import java.util.HashMap;
 import java.util.HexFormat;
 import java.util.List;
-import java.util.Map;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.DynamicTest;
 import org.junit.jupiter.api.TestFactory;
 
-/** Tests against the protocol's test vectors. */
+/** The protocol's test vectors that conformance can't replay. See {@code skip_reason} in conformance/src/vectors. */
 class VectorsTest {
     private static final Path DIRECTORY = Path.of("..", "..", "..", "vectors");
 
@@ -40,33 +36,27 @@ class VectorsTest {
                     assertEquals(topic.get("case_count").getAsInt(), cases.size());
                     for (JsonElement one : cases) {
                         JsonObject vector = one.getAsJsonObject();
-                        if (!isForClients(vector)) {
-                            continue;
+                        if (isLeftToClients(text(topic, "topic"), vector)) {
+                            tests.add(DynamicTest.dynamicTest(text(vector, "id"), () -> check(vector)));
                         }
-                        tests.add(DynamicTest.dynamicTest(text(vector, "id"), () -> check(vector)));
                     }
                 }
             }
         }
-        assertTrue(tests.size() >= 300, "too few cases: " + tests.size());
+        assertTrue(tests.size() >= 20, "too few cases: " + tests.size());
         return tests.stream();
     }
 
-    /**
-     * Whether a client can fail this case. That excludes proofs that the server must refuse, and invalid requests that
-     * this API cannot express. Of these, only single invalid keys in valid UTF-8 remain.
-     */
-    private static boolean isForClients(JsonObject vector) {
-        if (text(vector, "expect").equals("ok")) {
-            return true;
-        }
-        return switch (text(vector, "direction")) {
-            case "proof" -> false;
-            case "request" -> vector.has("fields")
-                    && vector.getAsJsonObject("fields").has("key_hex")
+    /** Whether conformance skips this case, although this client can fail it. */
+    private static boolean isLeftToClients(String topic, JsonObject vector) {
+        return switch (topic) {
+            case "hello", "proof", "invalid-value-reply" -> vector.get("voter_count").getAsInt() == 1;
+            case "invalid-proof" -> text(vector, "direction").equals("result");
+            case "invalid-correlation" -> requests(vector).stream().anyMatch(frame -> requestId(frame) > 1);
+            case "invalid-value-request" -> text(vector.getAsJsonObject("fields"), "op").equals("R")
                     && text(vector, "code").equals("1")
                     && !key(vector).contains("\ufffd");
-            default -> true;
+            default -> false;
         };
     }
 
@@ -75,104 +65,40 @@ class VectorsTest {
     }
 
     private static void check(JsonObject vector) throws Exception {
-        boolean ok = text(vector, "expect").equals("ok");
         switch (text(vector, "direction")) {
-            case "request" -> {
-                if (ok) {
-                    assertArrayEquals(hex(vector, "hex"), encode(vector.getAsJsonObject("fields")));
-                } else {
-                    assertThrows(TicketingException.InvalidInput.class, () -> Keys.checked(key(vector)));
-                }
-            }
-            case "reply" -> checkReply(vector, ok);
-            case "hello" -> checkHello(vector, ok);
+            case "request" -> assertThrows(TicketingException.InvalidInput.class, () -> Keys.checked(key(vector)));
+            case "reply" -> checkInvalidReply(vector);
+            case "hello" -> checkHello(vector);
             case "proof" -> checkProof(vector);
             case "result" -> assertThrows(IOException.class, () -> Handshake.checkVerdict(hex(vector, "hex")[0] & 0xff));
             default -> throw new AssertionError("unknown direction");
         }
     }
 
-    private static byte[] encode(JsonObject fields) {
-        List<byte[]> keys = keys(fields);
-        long requestId = u64(fields, "request_id");
-        char op = text(fields, "op").charAt(0);
-        ByteBuffer batch = ByteBuffer.allocate(Limits.WRITE_BATCH_SIZE_BYTES);
-        if (op == 'A' || op == 'S') {
-            Frames.acquire(batch, requestId, (int) u64(fields, "wait"), (int) u64(fields, "lease"), keys);
-        } else {
-            Frames.release(batch, requestId, u64(fields, "token"), keys);
-        }
-        return Arrays.copyOf(batch.array(), batch.position());
-    }
-
-    private static List<byte[]> keys(JsonObject fields) {
-        return fields.has("key_hex")
-                ? List.of(hex(fields, "key_hex"))
-                : fields.getAsJsonArray("keys_hex").asList().stream()
-                        .map(key -> HexFormat.of().parseHex(key.getAsString()))
-                        .toList();
-    }
-
-    private static void checkReply(JsonObject vector, boolean ok) throws Exception {
-        byte[] bytes = hex(vector, "hex");
+    private static void checkInvalidReply(JsonObject vector) throws Exception {
+        ByteBuffer bytes = ByteBuffer.wrap(hex(vector, "hex"));
         int voters = vector.get("voter_count").getAsInt();
-        if (ok) {
-            assertEquals(expected(vector.getAsJsonObject("fields")), Frames.decode(ByteBuffer.wrap(bytes), voters));
-            for (int cut = 0; cut < bytes.length; cut++) {
-                ByteBuffer part = ByteBuffer.wrap(bytes, 0, cut);
-                assertNull(Frames.decode(part, voters));
-                assertEquals(0, part.position());
-            }
-        } else if (text(vector, "layer").equals("correlation")) {
-            assertTrue(uncorrelated(vector, ByteBuffer.wrap(bytes), voters));
+        if (text(vector, "layer").equals("correlation")) {
+            long answered = Frames.decode(bytes, voters).requestId();
+            assertTrue(requests(vector).stream().noneMatch(frame -> requestId(frame) == answered));
         } else {
-            assertThrows(ProtocolFault.class, () -> {
-                ByteBuffer buffer = ByteBuffer.wrap(bytes);
-                while (Frames.decode(buffer, voters) != null) {
-                    assertTrue(buffer.position() <= bytes.length);
-                }
-            });
+            assertThrows(ProtocolFault.class, () -> Frames.decode(bytes, voters));
         }
     }
 
-    private static Reply expected(JsonObject fields) {
-        int detail = fields.has("slot") ? (int) u64(fields, "slot") : fields.has("code") ? (int) u64(fields, "code") : 0;
-        long requestId = fields.has("request_id") ? u64(fields, "request_id") : 0;
-        long token = fields.has("token") ? u64(fields, "token") : 0;
-        return new Reply(text(fields, "op").charAt(0), requestId, token, detail);
+    private static List<byte[]> requests(JsonObject vector) {
+        List<JsonElement> frames =
+                vector.has("requests_hex") ? vector.getAsJsonArray("requests_hex").asList() : List.of();
+        return frames.stream().map(frame -> HexFormat.of().parseHex(frame.getAsString())).toList();
     }
 
-    private static boolean uncorrelated(JsonObject vector, ByteBuffer bytes, int voters) throws Exception {
-        Map<Long, RequestKind> waiting = new HashMap<>();
-        if (vector.has("requests_hex")) {
-            for (JsonElement request : vector.getAsJsonArray("requests_hex")) {
-                ByteBuffer frame = ByteBuffer.wrap(HexFormat.of().parseHex(request.getAsString()));
-                for (RequestKind kind : RequestKind.values()) {
-                    if (kind.opcode == frame.get(0)) {
-                        waiting.put(frame.getLong(Frames.HEAD_SIZE), kind);
-                    }
-                }
-            }
-        }
-        for (Reply reply = Frames.decode(bytes, voters); reply != null; reply = Frames.decode(bytes, voters)) {
-            RequestKind kind = waiting.remove(reply.requestId());
-            if (kind == null || !reply.answers(kind)) {
-                return true;
-            }
-        }
-        return false;
+    private static long requestId(byte[] frame) {
+        return ByteBuffer.wrap(frame).getLong(Frames.HEAD_SIZE);
     }
 
-    private static void checkHello(JsonObject vector, boolean ok) throws Exception {
-        Handshake.Expected expected = text(vector, "mode").equals("single")
-                ? Handshake.Expected.single()
-                : new Handshake.Expected(vector.get("voter_count").getAsInt(), new byte[32]);
-        byte[] hello = hex(vector, "hex");
-        if (ok) {
-            assertEquals(32, Handshake.prove(hello, expected, new byte[0]).length);
-        } else {
-            assertThrows(ProtocolFault.class, () -> Handshake.prove(hello, expected, new byte[0]));
-        }
+    private static void checkHello(JsonObject vector) throws Exception {
+        Handshake.Expected expected = new Handshake.Expected(vector.get("voter_count").getAsInt(), new byte[32]);
+        assertEquals(32, Handshake.prove(hex(vector, "hex"), expected, new byte[0]).length);
     }
 
     private static void checkProof(JsonObject vector) throws Exception {
