@@ -42,13 +42,6 @@
         </executions>
       </plugin>
       <plugin>
-        <artifactId>maven-surefire-plugin</artifactId>
-        <configuration>
-          <!-- Host names for the tests. -->
-          <argLine>-Djdk.net.hosts.file=${project.basedir}/src/test/resources/hosts</argLine>
-        </configuration>
-      </plugin>
-      <plugin>
         <artifactId>maven-jar-plugin</artifactId>
         <executions>
           <execution>

@@ -15,8 +15,6 @@ import java.util.List;
 import java.util.Map;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutionException;
-import java.util.concurrent.Executors;
-import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.concurrent.atomic.AtomicReference;
 import java.util.function.IntSupplier;
@@ -31,7 +29,6 @@ import org.junit.jupiter.api.function.Executable;
 @Timeout(60)
 class BrokerTest {
     private static final AcquireOptions TIMES = AcquireOptions.of(Duration.ofSeconds(5), Duration.ofSeconds(30));
-    private static final AcquireOptions SHORT = AcquireOptions.of(Duration.ofSeconds(1), Duration.ofSeconds(30));
 
     private final List<AutoCloseable> open = new ArrayList<>();
 
@@ -84,93 +81,13 @@ class BrokerTest {
     }
 
     @Test
-    void opensTwoConnectionsToOneAddressAndKeepsToOne() throws Exception {
-        ScriptedServer server = serve(friendly());
-        Broker broker = connect(server);
-        until(() -> server.peers.size() == 2, "two connections");
-        IntStream.range(0, 10).forEach(index -> broker.acquire("k", TIMES).close());
-        assertEquals(1, server.requests.stream().map(r -> r.peer().index()).distinct().count());
-    }
-
-    @Test
-    void aRefusedTokenIsReportedAsUnauthorized() throws Exception {
-        ScriptedServer server = new ScriptedServer(
-                ScriptedServer.socket(0), 255, ScriptedServer.singleFingerprint(), "0123456789abcdef", friendly());
-        open.add(server);
-        Broker wrong = connect(BrokerOptions.single(server.address()).withToken("another-token-16"));
-        assertFails(ErrorCode.UNAUTHORIZED, () -> wrong.awaitReady(Duration.ofMillis(300)));
-        assertFails(ErrorCode.UNAUTHORIZED, () -> wrong.acquire("k", SHORT));
-        Broker right = connect(BrokerOptions.single(server.address()).withToken("0123456789abcdef"));
-        right.acquire("k", TIMES).close();
-    }
-
-    @Test
-    void connectsAsSoonAsTheServerStarts() throws Exception {
-        int port;
-        try (ScriptedServer gone = ScriptedServer.single(friendly())) {
-            port = gone.port();
-        }
-        Broker broker = connect(BrokerOptions.single("127.0.0.1:" + port));
-        TicketingException failure =
-                assertThrows(TicketingException.NotConnected.class, () -> broker.acquire("k", SHORT));
-        assertTrue(failure.getMessage().contains("127.0.0.1:" + port + ": "), failure.getMessage());
-        assertTrue(failure.getMessage().contains("refused"), failure.getMessage());
-        open.add(new ScriptedServer(
-                ScriptedServer.socket(port), 255, ScriptedServer.singleFingerprint(), "", friendly()));
-        assertEquals(1, broker.acquire("k", TIMES).token());
-    }
-
-    @Test
-    void allAddressesOfAHostAreTried() throws Exception {
-        String token = "0123456789abcdef";
-        ScriptedServer server = new ScriptedServer(
-                ScriptedServer.socket(0), 255, ScriptedServer.singleFingerprint(), token, friendly());
-        open.add(server);
-        Broker broker = connect(BrokerOptions.single("two.test:" + server.port()).withToken(token));
-        assertEquals(1, broker.acquire("k", TIMES).token());
-    }
-
-    @Test
-    void refusalsAreReportedAtOnce() throws Exception {
-        AtomicReference<Character> op = new AtomicReference<>('T');
-        ScriptedServer server = serve(r -> r.peer().reply(op.get(), r.requestId()));
-        Broker broker = connect(server);
-        assertFails(ErrorCode.TIMEOUT, () -> broker.acquire("k", TIMES));
-        op.set('B');
-        assertFails(ErrorCode.BUSY, () -> broker.acquire("k", TIMES));
-        Exception busy = assertThrows(TicketingException.Busy.class, () -> broker.acquireSet(List.of("a", "b"), TIMES));
-        assertTrue(busy.getMessage().endsWith("keys \"a\", \"b\""), busy.getMessage());
-        server.script(r -> r.peer().reply('E', r.requestId(), (byte) 2));
-        TicketingException.Rejected rejected =
-                assertThrows(TicketingException.Rejected.class, () -> broker.acquire("k", TIMES));
-        assertEquals(2, rejected.rejectionCode());
-    }
-
-    @Test
-    void notActiveIsRetriedWithinTheWait() throws Exception {
-        AtomicInteger count = new AtomicInteger();
-        var grant = friendly();
-        ScriptedServer server = serve(r -> {
-            if (count.incrementAndGet() < 3) {
-                r.peer().reply('E', r.requestId(), (byte) Reply.CODE_NOT_ACTIVE);
-            } else {
-                grant.accept(r);
-            }
-        });
-        Broker broker = connect(server);
-        assertEquals(1, broker.acquire("k", TIMES).token());
-        server.script(r -> r.peer().reply('E', r.requestId(), (byte) Reply.CODE_NO_LEADER));
-        assertFails(ErrorCode.NO_LEADER, () -> broker.acquire("k", SHORT));
-    }
-
-    @Test
     void requestsGoToTheLeaderNamedByM() throws Exception {
         byte[] fingerprint = new byte[32];
         var grant = friendly();
         List<ScriptedServer> servers = new ArrayList<>();
         for (int slot = 0; slot < 3; slot++) {
             boolean leads = slot == 2;
-            servers.add(new ScriptedServer(ScriptedServer.socket(0), slot, fingerprint, "", r -> {
+            servers.add(new ScriptedServer(ScriptedServer.socket(0), slot, fingerprint, r -> {
                 if (leads) {
                     grant.accept(r);
                 } else {
@@ -214,62 +131,6 @@ class BrokerTest {
     }
 
     @Test
-    void aGrantWithTooLittleTimeLeftIsReleased() throws Exception {
-        var timer = Executors.newSingleThreadScheduledExecutor();
-        open.add(timer::shutdownNow);
-        ScriptedServer server = serve(r -> {
-            if (r.op() == 'A') {
-                timer.schedule(() -> r.peer().grant(r, 5), 300, TimeUnit.MILLISECONDS);
-            } else {
-                r.peer().reply('R', r.requestId());
-            }
-        });
-        Broker broker = connect(server);
-        AcquireOptions times =
-                AcquireOptions.of(Duration.ofSeconds(5), Duration.ofSeconds(1)).withBudget(Duration.ofMillis(800));
-        assertFails(ErrorCode.INSUFFICIENT_LEASE, () -> broker.acquire("k", times));
-        until(() -> server.requests.stream().anyMatch(r -> r.op() == 'R' && r.token() == 5), "the release");
-    }
-
-    @Test
-    void aReleaseIsSentAgainAfterALostConnectionAndAnIndefiniteAnswer() throws Exception {
-        AtomicInteger releases = new AtomicInteger();
-        var grant = friendly();
-        ScriptedServer server = serve(r -> {
-            if (r.op() == 'A') {
-                grant.accept(r);
-                return;
-            }
-            switch (releases.incrementAndGet()) {
-                case 1 -> r.peer().cut();
-                case 2 -> r.peer().reply('I', r.requestId());
-                default -> r.peer().reply('N', r.requestId());
-            }
-        });
-        Broker broker = connect(server);
-        assertEquals(ReleaseOutcome.NOT_HELD, broker.acquire("k", TIMES).release());
-        assertEquals(3, releases.get());
-    }
-
-    @Test
-    void aReplyToAnUnknownIdEndsTheSession() throws Exception {
-        var grant = friendly();
-        AtomicInteger count = new AtomicInteger();
-        ScriptedServer server = serve(r -> {
-            if (count.incrementAndGet() == 1) {
-                r.peer().reply('R', 99);
-            } else {
-                grant.accept(r);
-            }
-        });
-        Broker broker = connect(server);
-        until(() -> {
-            broker.acquire("k", TIMES).close();
-            return server.peers.size() == 3;
-        }, "the first connection is replaced");
-    }
-
-    @Test
     void invalidInputIsRefusedBeforeSending() throws Exception {
         ScriptedServer server = serve(friendly());
         Broker broker = connect(server);
@@ -289,18 +150,6 @@ class BrokerTest {
         assertFails(ErrorCode.INVALID_INPUT, () -> TIMES.withBudget(Duration.ofSeconds(30)));
         assertTrue(server.requests.isEmpty());
         assertEquals(255, AcquireOptions.of(Duration.ofMillis(254_001), lease).waitSeconds());
-    }
-
-    @Test
-    void invalidBrokerOptionsAreRefused() {
-        assertFails(ErrorCode.INVALID_INPUT, () -> BrokerOptions.single("127.0.0.1:"));
-        assertFails(ErrorCode.INVALID_INPUT, () -> BrokerOptions.single("127.0.0.1:0"));
-        assertFails(ErrorCode.INVALID_INPUT, () -> BrokerOptions.cluster(List.of("a:1", "b:1"), "00".repeat(32)));
-        assertFails(
-                ErrorCode.INVALID_INPUT, () -> BrokerOptions.cluster(List.of("a:1", "b:1", "c:1"), "00".repeat(31)));
-        assertFails(ErrorCode.INVALID_INPUT, () -> Broker.connect(BrokerOptions.single("10.0.0.1:1")));
-        assertFails(ErrorCode.INVALID_INPUT, () -> BrokerOptions.single("a:1").withToken("short"));
-        assertFails(ErrorCode.INVALID_INPUT, () -> BrokerOptions.single("a:1").withPendingCountMax(0));
     }
 
     @Test

@@ -143,4 +143,20 @@ class CallbackTest {
                     .anyMatch(frame -> frame.getClassName().equals(CallbackTest.class.getName())));
         }
     }
+
+    @Test
+    void aGrantOnItsWayToACancelledCallIsReleasedBeforeClosing() throws Exception {
+        var deliveries = new LinkedBlockingQueue<Runnable>();
+        try (ScriptedServer server = ScriptedServer.single(friendly())) {
+            BrokerOptions options = BrokerOptions.single(server.address()).withCallbackExecutor(deliveries::add);
+            try (Broker broker = Broker.connect(options)) {
+                CompletableFuture<Ticket> call = broker.acquireAsync("k", TIMES);
+                Runnable delivery = deliveries.take();
+                assertTrue(call.cancel(false));
+                delivery.run();
+            }
+            assertEquals(List.of('A', 'R'), server.requests.stream().map(ScriptedServer.Received::op).toList());
+            assertEquals(1, server.requests.get(1).token());
+        }
+    }
 }

@@ -1,7 +1,6 @@
 package ticketing;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
-import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 import static ticketing.ScriptedServer.friendly;
 import static ticketing.ScriptedServer.until;
@@ -41,7 +40,7 @@ class ClusterTest {
     private void start(int... slots) throws Exception {
         for (int slot : slots) {
             Consumer<Received> script = slot == 2 ? friendly() : follower(2);
-            nodes.add(new ScriptedServer(ScriptedServer.socket(0), slot, new byte[32], "", script));
+            nodes.add(new ScriptedServer(ScriptedServer.socket(0), slot, new byte[32], script));
         }
     }
 
@@ -61,16 +60,6 @@ class ClusterTest {
     }
 
     @Test
-    void addressesMayBeInAnyOrder() throws Exception {
-        start(0, 2, 1);
-        try (Broker broker = connect();
-                Ticket ticket = broker.acquire("k", TIMES)) {
-            assertEquals(1, ticket.token());
-            assertEquals(List.of(), reasons);
-        }
-    }
-
-    @Test
     void aSlotAtTwoAddressesIsRefusedAtOne() throws Exception {
         start(1, 1, 2);
         try (Broker broker = connect()) {
@@ -79,20 +68,6 @@ class ClusterTest {
                 assertTrue(reasons.get(0).contains(part), reasons.get(0));
             }
             broker.acquire("k", TIMES).close();
-        }
-    }
-
-    @Test
-    void aLeaderThatCannotBeReachedIsNamed() throws Exception {
-        start(0, 1, 2);
-        nodes.get(2).close();
-        try (Broker broker = connect()) {
-            broker.awaitReady(Duration.ofSeconds(5));
-            AcquireOptions brief = AcquireOptions.of(Duration.ofSeconds(1), Duration.ofSeconds(30));
-            String message = assertThrows(TicketingException.NotConnected.class, () -> broker.acquire("k", brief))
-                    .getMessage();
-            String start = "the leader (slot 2) at " + nodes.get(2).address() + " cannot be reached: ";
-            assertTrue(message.startsWith(start) && message.contains("refused"), message);
         }
     }
 

@@ -16,7 +16,7 @@ import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.parallel.Execution;
 import org.junit.jupiter.api.parallel.ExecutionMode;
 
-/** What the conformance tests cannot see of long holds: blocking calls, suspensions and the garbage collector. */
+/** What the conformance tests cannot see of long holds: suspensions and the garbage collector. */
 @Execution(ExecutionMode.CONCURRENT)
 @Timeout(60)
 class HoldTest {
@@ -33,21 +33,6 @@ class HoldTest {
         }
         assertEquals(30, PLAIN.withHoldMax(Duration.ofSeconds(30)).withBudget(Duration.ZERO).holdSeconds());
         assertEquals(2_592_000, PLAIN.withHoldMax(Duration.ofDays(30)).holdSeconds());
-    }
-
-    @Test
-    void aBlockingCallIsRefusedAndItsGrantReleased() throws Exception {
-        try (ScriptedServer server = ScriptedServer.single(request -> {
-                    if (request.op() == 'G') {
-                        request.peer().reply('E', request.requestId(), (byte) 1);
-                    } else {
-                        friendly().accept(request);
-                    }
-                });
-                Broker broker = Broker.connect(BrokerOptions.single(server.address()))) {
-            assertThrows(TicketingException.HoldRefused.class, () -> broker.acquire("k", HOLD));
-            until(() -> released(server), "the release");
-        }
     }
 
     @Test

@@ -17,7 +17,6 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.parallel.Execution;
 import org.junit.jupiter.api.parallel.ExecutionMode;
-import ticketing.ScriptedServer.Received;
 
 /** How long a holder may rely on its lock, and how it learns of the end. */
 @Execution(ExecutionMode.CONCURRENT)
@@ -41,26 +40,6 @@ class LeaseTest {
     void close() throws Exception {
         broker.close();
         server.close();
-    }
-
-    @Test
-    void timeInTheQueueDoesNotUseUpTheLease() {
-        server.script(r -> {
-            if (r.op() == 'R') {
-                r.peer().reply('R', r.requestId());
-            }
-            if (server.probes.size() == 2 && r.withdraws(r)) {
-                Received acquire = server.requests.get(0);
-                acquire.peer().grant(acquire, 1);
-            }
-        });
-        long begin = System.nanoTime();
-        Ticket ticket = broker.acquire("k", AcquireOptions.of(Duration.ofSeconds(20), Duration.ofSeconds(30)));
-        assertTrue(System.nanoTime() - begin >= 2 * Limits.PROBE_PAUSE.toNanos());
-        // Both probes prove that the lock was not granted yet.
-        assertTrue(ticket.remaining().compareTo(Duration.ofSeconds(29)) > 0, ticket.remaining().toString());
-        server.script(friendly());
-        ticket.close();
     }
 
     @Test

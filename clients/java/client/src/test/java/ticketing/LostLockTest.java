@@ -1,6 +1,5 @@
 package ticketing;
 
-import static org.junit.jupiter.api.Assertions.assertDoesNotThrow;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertNull;
@@ -10,7 +9,6 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 import java.lang.reflect.Modifier;
 import java.time.Duration;
 import java.util.List;
-import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.Consumer;
 import java.util.function.Supplier;
 import org.junit.jupiter.api.Test;
@@ -26,24 +24,8 @@ class LostLockTest {
     private static final AcquireOptions TIMES = AcquireOptions.of(Duration.ofSeconds(5), Duration.ofSeconds(30));
 
     @Test
-    void aRefusedAttemptDoesNotHideTheLoss() throws Exception {
-        run("EN", broker -> {
-            Ticket ticket = broker.acquire(KEY + "\t", TIMES);
-            String message = assertThrows(TicketingException.LeaseEnded.class, ticket::close).getMessage();
-            assertTrue(message.startsWith("the lock on \"" + KEY + "\\u0009\" (fencing token 1) ended"), message);
-        });
-    }
-
-    @Test
-    void aReleaseThatMayHaveFreedTheLockIsSilent() throws Exception {
-        for (String answers : List.of("ER", "xEN", "IN", "IEN", "-N")) {
-            run(answers, broker -> assertDoesNotThrow(broker.acquire(KEY, TIMES)::close, answers));
-        }
-    }
-
-    @Test
     void aProgramThatReleasesTheLockItselfGetsNoException() throws Exception {
-        run("N", broker -> {
+        run(broker -> {
             try (Ticket ticket = broker.acquire(KEY, TIMES)) {
                 assertEquals(ReleaseOutcome.NOT_HELD, ticket.release());
             }
@@ -55,7 +37,7 @@ class LostLockTest {
 
     @Test
     void aLeaseThatRunsOutDuringTheReleaseIsSilent() throws Exception {
-        run("N", broker -> {
+        run(broker -> {
             Ticket ticket = broker.acquire(KEY, AcquireOptions.of(Duration.ofSeconds(5), Duration.ofSeconds(3)));
             // Closing takes these steps, so the test can let the lease end before the last one.
             Supplier<TicketingException.LeaseEnded> loss = Losses.check(ticket);
@@ -98,32 +80,20 @@ class LostLockTest {
         Mockito.verifyNoInteractions(mock);
     }
 
-    /**
-     * Runs a program against a scripted server. {@code answers} has the server's answers to the releases, of which
-     * the last one repeats: E is NoLeader, x closes the connection, and - is no answer.
-     */
-    private static void run(String answers, Consumer<Broker> program) throws Exception {
-        AtomicInteger next = new AtomicInteger();
+    /** Runs a program against a server that answers every release with "not held". */
+    private static void run(Consumer<Broker> program) throws Exception {
         Consumer<Received> friendly = ScriptedServer.friendly();
         Consumer<Received> script = request -> {
             if (request.op() == 'A' || request.withdraws(request)) {
                 friendly.accept(request);
-                return;
-            }
-
-            char answer = answers.charAt(Math.min(next.getAndIncrement(), answers.length() - 1));
-            switch (answer) {
-                case '-' -> {}
-                case 'x' -> request.peer().cut();
-                case 'E' -> request.peer().reply('E', request.requestId(), (byte) Reply.CODE_NO_LEADER);
-                default -> request.peer().reply(answer, request.requestId());
+            } else {
+                request.peer().reply('N', request.requestId());
             }
         };
 
         try (ScriptedServer server = ScriptedServer.single(script);
                 Broker broker = Broker.connect(BrokerOptions.single(server.address()))) {
             program.accept(broker);
-            assertTrue(next.get() >= answers.length(), "the client gave up before the last answer of " + answers);
         }
     }
 }

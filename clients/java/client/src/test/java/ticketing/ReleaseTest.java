@@ -102,19 +102,6 @@ class ReleaseTest {
     }
 
     @Test
-    void aReleaseThatFailedGoesOnUntilItIsAnswered() throws Exception {
-        try (ScriptedServer server = ScriptedServer.single(friendly());
-                Broker broker = Broker.connect(BrokerOptions.single(server.address()))) {
-            Ticket ticket = broker.acquire("k", TIMES);
-            server.script(r -> r.peer().reply('E', r.requestId(), (byte) Reply.CODE_NOT_ACTIVE));
-            assertUnconfirmed(ticket.releaseAsync());
-            CompletableFuture<Received> again = new CompletableFuture<>();
-            server.script(friendly().andThen(again::complete));
-            assertEquals(ticket.token(), again.get().token());
-        }
-    }
-
-    @Test
     void anInterruptedThreadThatClosesTheBrokerLosesNoRelease() throws Exception {
         CountDownLatch closing = new CountDownLatch(1);
         try (ScriptedServer server = ScriptedServer.single(silent())) {

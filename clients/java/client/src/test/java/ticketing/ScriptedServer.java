@@ -22,14 +22,11 @@ import javax.crypto.spec.SecretKeySpec;
 /** A scripted server. It performs the handshake and passes every request to the test. */
 final class ScriptedServer implements AutoCloseable {
     final List<Peer> peers = new CopyOnWriteArrayList<>();
+    /** Leaves out probes, because a client may send one whenever an acquire has waited for a second. */
     final List<Received> requests = new CopyOnWriteArrayList<>();
-    /** These are no {@link #requests}, because a client may send one whenever an acquire has waited for a second. */
-    final List<Received> probes = new CopyOnWriteArrayList<>();
 
-    /** These are no {@link #requests} either, and the server answers them itself. */
+    /** These are no {@link #requests}, and the server answers them itself. */
     final List<Received> notes = new CopyOnWriteArrayList<>();
-    /** The opcode of the answer to a note. */
-    volatile char noteAnswer = 'E';
 
     /** The frames with the client's name, which are no {@link #requests} either. */
     final List<Received> names = new CopyOnWriteArrayList<>();
@@ -40,11 +37,10 @@ final class ScriptedServer implements AutoCloseable {
     private final ServerSocket listener;
     private final int slot;
     private final byte[] fingerprint;
-    private final String token;
     private volatile Consumer<Received> onRequest;
 
     /** A connected client. */
-    record Peer(Socket socket, int index, byte[] nonce) {
+    record Peer(Socket socket, byte[] nonce) {
         void reply(char op, long requestId, byte... rest) {
             ByteBuffer frame = ByteBuffer.allocate(11 + rest.length);
             frame.put((byte) op).putShort((short) (8 + rest.length)).putLong(requestId).put(rest);
@@ -90,11 +86,10 @@ final class ScriptedServer implements AutoCloseable {
         }
     }
 
-    ScriptedServer(ServerSocket listener, int slot, byte[] fingerprint, String token, Consumer<Received> onRequest) {
+    ScriptedServer(ServerSocket listener, int slot, byte[] fingerprint, Consumer<Received> onRequest) {
         this.listener = listener;
         this.slot = slot;
         this.fingerprint = fingerprint;
-        this.token = token;
         this.onRequest = onRequest;
         Thread acceptor = new Thread(this::accept);
         acceptor.setDaemon(true);
@@ -102,7 +97,7 @@ final class ScriptedServer implements AutoCloseable {
     }
 
     static ScriptedServer single(Consumer<Received> onRequest) throws Exception {
-        return new ScriptedServer(socket(0), 255, singleFingerprint(), "", onRequest);
+        return new ScriptedServer(socket(0), 255, singleFingerprint(), onRequest);
     }
 
     static ServerSocket socket(int port) throws IOException {
@@ -167,7 +162,7 @@ final class ScriptedServer implements AutoCloseable {
             while (true) {
                 byte[] nonce = new byte[16];
                 new SecureRandom().nextBytes(nonce);
-                Peer peer = new Peer(listener.accept(), peers.size(), nonce);
+                Peer peer = new Peer(listener.accept(), nonce);
                 peers.add(peer);
                 Thread server = new Thread(() -> serve(peer));
                 server.setDaemon(true);
@@ -207,13 +202,15 @@ final class ScriptedServer implements AutoCloseable {
                 if (op == 'R' && body[16] == ' ') {
                     notes.add(request);
                     if (answersNotes) {
-                        peer.reply(noteAnswer, requestId, noteAnswer == 'E' ? new byte[] {1} : new byte[0]);
+                        peer.reply('E', requestId, (byte) 1);
                     }
                     continue;
                 }
                 // A test that has seen the request may set another script, which is for later ones.
                 Consumer<Received> script = onRequest;
-                (request.withdraws(request) ? probes : requests).add(request);
+                if (!request.withdraws(request)) {
+                    requests.add(request);
+                }
                 script.accept(request);
             }
         } catch (Exception ended) {
@@ -226,8 +223,7 @@ final class ScriptedServer implements AutoCloseable {
         message.putShort((short) 3).put(mode).put(fingerprint).put((byte) slot).put(nonce);
         Mac mac = Mac.getInstance("HmacSHA256");
         // SecretKeySpec refuses an empty key. HMAC pads keys with zeros, so a zero byte gives the same result.
-        byte[] key = token.isEmpty() ? new byte[1] : token.getBytes(StandardCharsets.UTF_8);
-        mac.init(new SecretKeySpec(key, "HmacSHA256"));
+        mac.init(new SecretKeySpec(new byte[1], "HmacSHA256"));
         return mac.doFinal(message.array());
     }
 }

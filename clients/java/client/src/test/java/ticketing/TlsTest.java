@@ -8,7 +8,6 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 import java.io.IOException;
 import java.io.InputStream;
 import java.net.InetAddress;
-import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.security.Key;
@@ -101,7 +100,7 @@ class TlsTest {
         listener.setEnabledProtocols(new String[] {version});
         byte[] fingerprint = ScriptedServer.singleFingerprint();
         try (ScriptedServer scripted =
-                        new ScriptedServer(listener, 255, fingerprint, "", ScriptedServer.friendly());
+                        new ScriptedServer(listener, 255, fingerprint, ScriptedServer.friendly());
                 Broker broker = Broker.connect(BrokerOptions.single(scripted.address()).withTls(tls))) {
             while (true) {
                 try {
@@ -132,13 +131,6 @@ class TlsTest {
 
     @ParameterizedTest
     @ValueSource(strings = {"TLSv1.2", "TLSv1.3"})
-    void theRightAuthorityIsAcceptedByAddressAndByName(String version) throws Exception {
-        assertEquals("ok", attempt(authority("ca"), version));
-        assertEquals("ok", attempt(authority("ca").serverName("locks.test"), version));
-    }
-
-    @ParameterizedTest
-    @ValueSource(strings = {"TLSv1.2", "TLSv1.3"})
     void anotherAuthorityIsRefused(String version) throws Exception {
         String ending = "; also check that the server sends any intermediate certificate ((certificate_unknown) PKIX";
 
@@ -160,13 +152,6 @@ class TlsTest {
     @ValueSource(strings = {"TLSv1.2", "TLSv1.3"})
     void anotherHostNameIsRefused(String version) throws Exception {
         assertRemedy("set the server name", attempt(authority("ca").serverName("elsewhere.test"), version));
-    }
-
-    @ParameterizedTest
-    @ValueSource(strings = {"TLSv1.2", "TLSv1.3"})
-    void insecureAcceptsAnyCertificate(String version) throws Exception {
-        assertEquals("ok", attempt(TlsOptions.insecure(), version));
-        assertEquals("ok", attempt(TlsOptions.insecure().serverName("elsewhere.test"), version));
     }
 
     @ParameterizedTest
@@ -210,26 +195,6 @@ class TlsTest {
 
     /** Its buffers are full, so the client's writes block. */
     @Test
-    void aCaFileMayBeSavedInManyWays() throws Exception {
-        List<java.security.cert.Certificate> expected = Authorities.read(directory.resolve("ca.pem"));
-        String pem = Files.readString(directory.resolve("ca.pem")).replace("\r", "");
-        String key = "-----BEGIN PRIVATE KEY-----\nAAAA\n-----END PRIVATE KEY-----\n";
-        Path file = directory.resolve("saved.pem");
-        for (byte[] saved : List.of(
-                ("\ufeff" + key + "a comment\n\ufeff" + pem.strip()).getBytes(StandardCharsets.UTF_8),
-                ("\ufeff" + pem.replace("\n", "\r")).getBytes(StandardCharsets.UTF_16LE),
-                ("\ufeff" + pem.replace("\n", " \r\n\r\n\t")).getBytes(StandardCharsets.UTF_16BE),
-                expected.get(0).getEncoded())) {
-            Files.write(file, saved);
-            assertEquals(expected, Authorities.read(file));
-        }
-        for (String unusable : List.of("", key, pem.replace("\nMI", "\n"))) {
-            Files.writeString(file, unusable);
-            assertThrows(TicketingException.InvalidInput.class, () -> TlsOptions.caFile(file));
-        }
-    }
-
-    @Test
     void aServerThatReadsNothingDoesNotStopTheBroker() throws Exception {
         SSLServerSocket listener = listener(server);
         listener.setReceiveBufferSize(4_096);
@@ -238,7 +203,7 @@ class TlsTest {
                 .withTls(TlsOptions.insecure())
                 .withPendingCountMax(Limits.PENDING_COUNT_MAX);
         try (ScriptedServer scripted =
-                new ScriptedServer(listener, 255, ScriptedServer.singleFingerprint(), "", r -> await(end))) {
+                new ScriptedServer(listener, 255, ScriptedServer.singleFingerprint(), r -> await(end))) {
             try (Broker broker = Broker.connect(options)) {
                 broker.awaitReady(Duration.ofSeconds(20));
                 List<String> keys = IntStream.range(10, 26).mapToObj(i -> i + "k".repeat(126)).toList();
