@@ -37,7 +37,7 @@ KNOWN = {
     "acquire-set": {"explain", "broker", "keys", *TERMS},
     "block": {"explain", "broker", "key", "wait_ms", "lease", "work_ms", "hold_max", "fail"},
     "cancel": {"target"},
-    "release": {"ticket"},
+    "release": {"explain", "ticket"},
     "drop": {"ticket"},
     "lease-end": {"ticket"},
     "remaining": {"ticket"},
