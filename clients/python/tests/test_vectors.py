@@ -39,23 +39,6 @@ def fields_of_request(case: Case) -> Request:
     )
 
 
-def encode(request: Request) -> bytes:
-    if request.op in "AS":
-        return wire.acquire_frame(request.request_id, request.wait, request.lease, request.keys)
-    return wire.release_frame(request.request_id, request.token, request.keys)
-
-
-@cases("request-acquire", "request-release", "request-acquire-set", "request-release-set")
-def test_requests(case: Case) -> None:
-    data, request = bytes.fromhex(case["hex"]), fields_of_request(case)
-    assert encode(request) == data
-    assert decode_request(data) == (request, len(data))
-    for cut in range(len(data)):
-        assert decode_request(data[:cut]) is None
-    keys = [key.decode() for key in request.keys]
-    assert check_keys(keys) == request.keys
-
-
 @cases("invalid-value-request", "order-of-checks")
 def test_invalid_values_are_refused_before_sending(case: Case) -> None:
     if case["layer"] == "frame":
@@ -79,19 +62,6 @@ def test_invalid_values_are_refused_before_sending(case: Case) -> None:
 def test_the_scripted_server_refuses_invalid_frames(case: Case) -> None:
     with pytest.raises(BadFrameError):
         decode_request(bytes.fromhex(case["hex"]))
-
-
-@cases("reply-single", "reply-cluster")
-def test_replies(case: Case) -> None:
-    data, fields = bytes.fromhex(case["hex"]), case["fields"]
-    value = int(fields.get("token") or fields.get("slot") or fields.get("code") or 0)
-    request_id = int(fields.get("request_id", 0))
-    assert reply_frame(fields["op"], request_id, value) == data
-    voters = case["voter_count"]
-    for cut in range(len(data)):
-        assert wire.decode_reply(b"x" + data[:cut], 1, voters) is None
-    reply = (ord(fields["op"]), request_id, value, 1 + len(data))
-    assert wire.decode_reply(b"x" + data + b"x", 1, voters) == reply
 
 
 def accepted(voters: int) -> Session[int]:

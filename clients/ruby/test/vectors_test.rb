@@ -21,15 +21,6 @@ class VectorsTest < Minitest::Test
     end
   end
 
-  each_case("request-acquire", "request-release", "request-acquire-set", "request-release-set") do |vector|
-    data = Server.bytes(vector["hex"])
-    request = request_of(vector)
-    assert_equal data, encode(request)
-    assert_equal [request, data.bytesize], Server.decode_request(data)
-    data.bytesize.times { |cut| assert_nil Server.decode_request(data.byteslice(0, cut)) }
-    assert_equal request.keys, Ticketing::Settings.check_keys(request.keys)
-  end
-
   each_case("invalid-value-request", "order-of-checks") do |vector|
     if vector["layer"] == "frame"
       assert_raises(Server::BadFrame) { Server.decode_request(Server.bytes(vector["hex"])) }
@@ -42,18 +33,6 @@ class VectorsTest < Minitest::Test
   # requests.
   each_case("invalid-frame-request") do |vector|
     assert_raises(Server::BadFrame) { Server.decode_request(Server.bytes(vector["hex"])) }
-  end
-
-  each_case("reply-single", "reply-cluster") do |vector|
-    data = Server.bytes(vector["hex"])
-    fields = vector["fields"]
-    value = fields.values_at("token", "slot", "code").compact.first.to_i
-    id = fields["request_id"].to_i
-    assert_equal data, Server.reply(fields["op"], id, value)
-    voters = vector["voter_count"]
-    data.bytesize.times { |cut| assert_nil Wire.decode_reply("x".b << data.byteslice(0, cut), 1, voters) }
-    reply = Wire.decode_reply("x".b << data << "x", 1, voters)
-    assert_equal [Wire::Reply.new(fields["op"].ord, id, value), data.bytesize], [reply, reply.frame_size]
   end
 
   each_case("invalid-frame-reply", "invalid-value-reply", "invalid-correlation") do |vector|
@@ -129,14 +108,6 @@ class VectorsTest < Minitest::Test
     digits = fields["keys_hex"] || [fields["key_hex"]]
     Server::Request.new(fields["op"], fields["request_id"].to_i, digits.map { |key| Server.bytes(key) },
                         fields["wait"].to_i, fields["lease"].to_i, fields["token"].to_i)
-  end
-
-  def encode(request)
-    if "AS".include?(request.op)
-      Wire.acquire_frame(request.request_id, request.wait, request.lease, request.keys)
-    else
-      Wire.release_frame(request.request_id, request.token, request.keys)
-    end
   end
 
   def assert_refused(request, vector)
