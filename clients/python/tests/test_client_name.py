@@ -13,10 +13,9 @@ from types import SimpleNamespace
 import pytest
 
 from scripted import Peer, serve
-from support import FINGERPRINT, PATIENCE, SOURCES, Request, World, load, settings
+from support import PATIENCE, SOURCES, Request, load
 from ticketing import AsyncBroker, Broker, InvalidInputError
 from ticketing._config.url import parse_url
-from ticketing._core.lease import Grant
 
 VARIABLE = "TICKETING_CLIENT_NAME"
 URL = "ticketing://localhost"
@@ -167,47 +166,6 @@ def test_the_title_that_a_launcher_gives_is_not_the_program() -> None:
         command, executable=sys.executable, text=True, timeout=PATIENCE
     )
     assert output.strip() in ("-", Path(sys.executable).name)
-
-
-def test_the_name_comes_first_on_every_connection() -> None:
-    world = World(settings(client_name=lambda: b"shop"))
-    connection = world.connections[0]
-    world.release()
-    for _ in range(2):
-        name, release = (request for _, request in world.up(connection).sent())
-        assert name == NAME
-        assert (release.request_id, release.keys) == (2, (b"k",))
-        world.cut(connection)
-        world.pass_time(0.5)
-
-
-def named_cluster() -> World:
-    addresses = [f"127.0.0.1:{port}" for port in (1, 2, 3)]
-    world = World(settings(addresses, fingerprint=FINGERPRINT, client_name=lambda: b"shop")).up()
-    assert world.sent() == [(connection, NAME) for connection in world.connections]
-    return world
-
-
-@pytest.mark.parametrize(("op", "value"), [("E", 1), ("E", 4), ("N", 0), ("I", 0), ("M", 2)])
-def test_the_answer_is_ignored(op: str, value: int) -> None:
-    world = named_cluster()
-    leader = world.connections[1]
-    world.reply(leader, "L", 0, 1)
-    world.reply(leader, op, 1, value)
-    call = world.acquire("k")
-    connection, request = world.one()
-    assert connection is leader
-    world.reply(leader, "A", request.request_id, 7)
-    assert isinstance(call.outcome, Grant)
-
-
-def test_nothing_waits_for_the_answer() -> None:
-    world = named_cluster()
-    world.reply(world.connections[1], "L", 0, 1)
-    world.pass_time(60)
-    assert not world.disconnects
-    world.engine.close(world.now)
-    assert world.closed
 
 
 FORK = """

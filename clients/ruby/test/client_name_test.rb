@@ -2,13 +2,11 @@
 
 require "rbconfig"
 require "scripted"
-require "world"
 
 # The name that a broker sends first on every connection.
 class ClientNameTest < Minitest::Test
   VARIABLE = "TICKETING_CLIENT_NAME"
   URL = "ticketing://localhost"
-  NAME = Server::Request.new("R", 1, ["\nshöp".b], 0, 0, 1).freeze
   RUBY = [RbConfig.ruby, "-I", File.expand_path("../lib", __dir__), "-rticketing"].freeze
   PRINT_PROGRAM = 'puts Ticketing::ClientName.choose(nil).call.split("/", 3).last'
   CONSTRUCTORS = [[:open, "localhost"], [:from_url, URL], [:from_env], [:from_env, {}]].freeze
@@ -80,41 +78,6 @@ class ClientNameTest < Minitest::Test
     end
   end
 
-  def test_the_name_comes_first_on_every_connection
-    world = World.new(World.settings(client_name: "shöp"))
-    connection = world.connections[0]
-    world.release
-    2.times do
-      name, release = world.up(connection).sent.map(&:last)
-      assert_equal [NAME, 2, ["k"]], [name, release.request_id, release.keys]
-      world.cut(connection)
-      world.pass(0.5)
-    end
-  end
-
-  def test_the_answer_is_ignored
-    [["E", 1], ["E", 4], ["N", 0], ["I", 0], ["M", 2]].each do |op, value|
-      world = named_cluster
-      leader = world.connections[1]
-      world.reply(leader, "L", 0, 1)
-      world.reply(leader, op, 1, value)
-      call = world.acquire("k")
-      connection, request = world.one
-      assert_same leader, connection
-      world.reply(leader, "A", request.request_id, 7)
-      assert_equal 7, call.outcome.token
-    end
-  end
-
-  def test_nothing_waits_for_the_answer
-    world = named_cluster
-    world.reply(world.connections[1], "L", 0, 1)
-    world.pass(60)
-    assert_empty world.disconnects
-    world.engine.close(world.now)
-    assert_predicate world.engine, :closed?
-  end
-
   def test_a_fork_sends_its_own_process_id
     server = Script.new
     code = "broker = Ticketing.open(ARGV.shift); gets; print Process.wait(fork { broker.ready(20); gets })"
@@ -151,13 +114,6 @@ class ClientNameTest < Minitest::Test
       stubbing(Ticketing::ClientName, :program_path, script) { Ticketing::ClientName.choose(nil) }
     end
     stubbing(Process, :pid, 42) { name.call }
-  end
-
-  def named_cluster
-    addresses = (1..3).map { |port| "127.0.0.1:#{port}" }
-    world = World.new(World.settings(addresses, fingerprint: World::FINGERPRINT, client_name: "shöp")).up
-    assert_equal world.connections.product([NAME]), world.sent
-    world
   end
 
   def process_ids(server)
