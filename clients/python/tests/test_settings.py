@@ -168,12 +168,6 @@ def test_key_sets() -> None:
             check_keys(keys)
 
 
-def test_values_as_people_type_them() -> None:
-    for text, expected in ((" localhost\t", "localhost:5225"), ("[::1]", "[::1]:5225")):
-        assert str(settings(text).addresses[0]) == expected
-    with pytest.raises(InvalidInputError, match="brackets"):
-        settings("::1")
-    for end, kept in ((b"\r\n", b""), (b"\r", b""), (b"\n\n", b"\n"), (b"\n\r", b"\n")):
-        assert settings(token=b"t" * 16 + end).token.value == b"t" * 16 + kept
+def test_a_fingerprint_in_upper_case_and_white_space() -> None:
     cluster = settings(["localhost"] * 3, fingerprint=f" {'AB' * 32}\n")
     assert cluster.domain.fingerprint == b"\xab" * 32

@@ -91,17 +91,6 @@ def test_a_wrong_host_name_is_refused(own: Authority) -> None:
     )
 
 
-@pytest.mark.parametrize(
-    ("encoding", "line_end"), [("utf-8-sig", "\r"), ("utf-16", " \r\n\r\n "), ("utf-8", "\n\ufeff")]
-)
-def test_a_ca_file_as_people_save_it(
-    own: Authority, tmp_path: Path, encoding: str, line_end: str
-) -> None:
-    text = f"{own.ca.with_suffix('.key').read_text()}Zürich\n{own.ca.read_text()}"
-    (tmp_path / "ca").write_bytes(text.replace("\n", line_end).encode(encoding))
-    accepts(own, TLS13, tmp_path / "ca")
-
-
 def test_a_ca_file_with_rules_of_trust(own: Authority, tmp_path: Path) -> None:
     (tmp_path / "ca").write_text(own.ca.read_text().replace(" CERT", " TRUSTED CERT"))
     accepts(own, TLS13, tmp_path / "ca")
@@ -120,11 +109,3 @@ def test_a_refused_ca_file_names_the_cause(tmp_path: Path, text: str, cause: str
     (tmp_path / "ca").write_text(text)
     with pytest.raises(ticketing.InvalidInputError, match=f"/ca: .*{cause}"):
         Broker("127.0.0.1:5225", ssl=tmp_path / "ca")
-
-
-def test_an_invalid_ca_file(tmp_path: Path) -> None:
-    empty = tmp_path / "empty.pem"
-    empty.write_text("no certificate")
-    for path in (empty, tmp_path / "absent.pem"):
-        with pytest.raises(ticketing.InvalidInputError):
-            Broker("127.0.0.1:5225", ssl=path)

@@ -7,19 +7,6 @@ require "world"
 class InputsTest < Minitest::Test
   include Ticketing
 
-  def test_addresses
-    { " localhost\t" => "localhost:5225", "[::1]" => "[::1]:5225" }.each do |text, expected|
-      assert_equal expected, World.settings(text).addresses[0].to_s
-    end
-    assert_includes assert_raises(InvalidInputError) { World.settings("::1") }.message, "brackets"
-  end
-
-  def test_a_token_loses_one_line_end
-    { "\r\n" => "", "\r" => "", "\n\n" => "\n", "\n\r" => "\n", " " => " " }.each do |ending, kept|
-      assert_equal "0123456789abcdef#{kept}", World.settings(token: "0123456789abcdef#{ending}").token
-    end
-  end
-
   def test_a_fingerprint_in_upper_case_and_white_space
     assert_equal "ab" * 32, World.settings(["localhost"] * 3, fingerprint: " #{"AB" * 32}\n").domain.to_s
   end

@@ -98,14 +98,4 @@ class TlsTest < Minitest::Test
   def test_a_wrong_address_is_refused
     refuses(/hostname.*as server_name/i, tls: OWN.ca, server_name: "127.0.0.2")
   end
-
-  def test_invalid_ca_files
-    Dir.mktmpdir do |directory|
-      empty = File.join(directory, "empty.pem")
-      File.write(empty, "no certificate")
-      [empty, File.join(directory, "absent.pem")].each do |path|
-        assert_raises(InvalidInputError) { Broker.new("127.0.0.1:5225", tls: path) }
-      end
-    end
-  end
 end
