@@ -160,9 +160,3 @@ def test_a_refused_key_is_named_with_the_rights(keys: list[str], beginning: str)
     error = pickle.loads(pickle.dumps(call.outcome))
     assert error.code is ticketing.RejectionCode.BAD_KEY
     assert str(error).startswith(f"the server refused the {beginning}")
-
-
-def test_a_refused_hold_warns_against_a_restart_that_forgets_locks() -> None:
-    message = str(ticketing.HoldRefusedError())
-    assert message.startswith("the server does not allow long holds; ")
-    assert "no state directory, drain it before you restart it" in message

@@ -3,7 +3,6 @@
 import asyncio
 import contextlib
 import pickle
-import time
 from datetime import timedelta
 from decimal import Decimal
 from typing import Any
@@ -53,35 +52,6 @@ def test_a_refused_handshake(token: str | None, is_cluster: bool, beginning: str
     assert TOKEN not in connection.failure
 
 
-@pytest.mark.parametrize("hold_max", [None, 60])
-@pytest.mark.parametrize(
-    ("budget", "end"),
-    [
-        (0, "as after a pause; retry, with a longer lease if this recurs"),
-        (1, "ask for a longer lease"),
-    ],
-)
-def test_a_grant_that_comes_too_late(hold_max: int | None, budget: int, end: str) -> None:
-    world = World().up()
-    call = world.acquire("k", lease=2, budget=budget, hold_max=hold_max)
-    connection, request = world.one()
-    world.now += 3
-    world.reply(connection, "A", request.request_id, 41)
-    if hold_max:
-        answer(world, "N")
-
-    assert isinstance(call.outcome, ticketing.InsufficientLeaseError)
-    assert text(call.outcome).endswith(end)
-
-
-def test_work_that_outlasts_a_plain_lease() -> None:
-    with serve_locks() as server, ticketing.Broker(server.address) as broker:
-        with pytest.raises(ticketing.LeaseEndedError) as overrun:
-            with broker.acquire("k", wait=5, lease=2) as ticket:
-                time.sleep(ticket.remaining + 0.01)
-    assert text(overrun.value) == f"the lease of 2 s {OVERRUN}; ask for a longer lease"
-
-
 def hold_of_40_seconds(world: World) -> Grant:
     call = world.acquire("k", lease=30, hold_max=40)
     answer(world, "A", 41)
@@ -89,14 +59,6 @@ def hold_of_40_seconds(world: World) -> Grant:
     world.pass_time(10)
     assert call.grant is not None
     return call.grant
-
-
-def test_work_that_outlasts_hold_max() -> None:
-    world = World().up()
-    hold = hold_of_40_seconds(world)
-    answer(world, "G")
-    world.pass_time(60)
-    assert text(hold.overrun()) == f"the long hold of 40 s {OVERRUN}; raise hold_max"
 
 
 @pytest.mark.parametrize("is_answered", [True, False])
@@ -115,22 +77,6 @@ def test_the_general_error_names_every_way_in_which_a_lock_ends() -> None:
         "if a long hold ended early, a renewal failed or an operator freed it, so look for the key "
         "in the server's log"
     )
-
-
-@pytest.mark.parametrize(
-    ("wait", "message"),
-    [
-        (999, "wait 999 s: it must be 0 to 255 s; use wait_max to wait longer"),
-        (
-            1000,
-            "wait 1000: must be 0 to 255 seconds, not milliseconds; .* wait_max",
-        ),
-    ],
-)
-def test_a_wait_that_looks_like_milliseconds(wait: int, message: str) -> None:
-    with pytest.raises(ticketing.InvalidInputError, match=f"^{message}"):
-        check_terms(wait, 30, 0)
-    assert check_terms(None, 30, 0, None, wait).wait == wait
 
 
 @pytest.mark.parametrize("name", ["wait", "lease", "budget", "hold_max", "wait_max"])

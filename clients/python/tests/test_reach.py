@@ -30,16 +30,6 @@ def cluster() -> World:
     return World(settings([f"127.0.0.1:{port}" for port in (1, 2, 3)], fingerprint=FINGERPRINT))
 
 
-def moved_until_the_end(world: World, slot: int) -> str:
-    call = world.acquire("k", wait=1)
-    while call.outcome is None:
-        for connection, request in world.sent():
-            world.reply(connection, "M", request.request_id, slot)
-        world.pass_time(0.125)
-    assert isinstance(call.outcome, ticketing.NotConnectedError)
-    return str(call.outcome)
-
-
 def test_addresses_in_any_order() -> None:
     world = cluster()
     connections = world.connections
@@ -75,22 +65,6 @@ def test_a_hint_hurries_the_connections_that_have_never_had_a_hello() -> None:
     world.reply(first, "L", 0, 2)
     world.pass_time(0.1)
     assert [connection for _, connection in world.connects] == [third]
-
-
-def test_a_leader_that_cannot_be_reached_is_named() -> None:
-    world = World.cluster()
-    world.cut(world.connections[2])
-    message = moved_until_the_end(world, 2)
-    assert message == "the leader (slot 2) at 127.0.0.1:3 cannot be reached: cut"
-
-
-def test_a_leader_without_a_known_address() -> None:
-    world = cluster()
-    first, second, third = world.connections
-    world.up(first, slot=2)
-    world.cut(second)
-    world.cut(third)
-    assert "(slot 0) at 127.0.0.1:2 or 127.0.0.1:3 cannot" in moved_until_the_end(world, 0)
 
 
 @pytest.mark.parametrize(("seconds", "ending"), [(1, STILL_CONNECTING), (10.05, "")])

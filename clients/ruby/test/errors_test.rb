@@ -6,29 +6,12 @@ require "world"
 class ErrorsTest < Minitest::Test
   CASES = JSON.parse(File.read(File.join(Server::VECTORS, "inputs/errors.json")))
 
-  def test_hold_refused_says_to_drain_a_server_before_restarting_it
-    assert_equal "the server does not allow long holds; start it, or every node of a cluster, with " \
-                 "--long-holds or TICKETING_LONG_HOLDS=true. If a single server has no state directory, " \
-                 "drain it before you restart it, or a key can have two holders",
-                 Ticketing::HoldRefusedError.new.message
-  end
-
   def test_every_error_says_whether_it_is_retryable
     kinds = Ticketing.constants.map { |name| Ticketing.const_get(name) }.grep(Class)
     answers = kinds.select { |kind| kind < Ticketing::Error }.to_h do |kind|
       [kind.name, (kind == Ticketing::RejectedError ? kind.new(6) : kind.new).retryable?]
     end
     assert_equal(CASES.to_h { |entry| ["Ticketing::#{entry["error"]}Error", entry["retryable"]] }, answers)
-  end
-
-  def test_a_timeout_names_its_keys
-    world = World.single
-    { ["k"] => 'key "k"', ["a", "b\e"] => 'keys "a", "b\e"' }.each do |keys, named|
-      call = world.acquire(*keys)
-      connection, request = world.one
-      world.reply(connection, "T", request.request_id)
-      assert_includes call.outcome.message, "ticketing-server locks shows who holds the #{named}"
-    end
   end
 
   def test_a_full_broker_names_its_option

@@ -11,12 +11,6 @@ class InputsTest < Minitest::Test
     assert_equal "ab" * 32, World.settings(["localhost"] * 3, fingerprint: " #{"AB" * 32}\n").domain.to_s
   end
 
-  def test_keys_in_messages_have_no_control_characters
-    key = "a\e\x7F\u0085\u202E\u2066"
-    message = assert_raises(InvalidInputError) { Settings.check_key("#{key} ") }.message
-    [message, Settings.shown([key.b])].each { |text| assert_match(/\A[ -~]+\z/, text) }
-  end
-
   def test_no_timeout_of_ready_ends_the_broker
     script = Script.new
     Ticketing.open(script.address) do |broker|

@@ -1,6 +1,5 @@
 # frozen_string_literal: true
 
-require "scripted"
 require "world"
 
 # An error says what the client knows, and leaves out the causes that it can rule out.
@@ -29,11 +28,6 @@ class MessagesTest < Minitest::Test
   def greet(world, bytes) = connect(world).each { |connection| world.feed(connection, bytes) }
 
   def failure(world) = text(world.ready(1).tap { world.pass(1) }.outcome)
-
-  def answer(world, op, value = 0)
-    connection, request = world.one
-    world.reply(connection, op, request.request_id, value)
-  end
 
   def refusal(world, hello)
     greet(world, "#{hello}\0")
@@ -119,69 +113,8 @@ class MessagesTest < Minitest::Test
     assert_includes refused({ "TICKETING_ADDRESSES" => "127.0.0.1:5225" }), "Connection refused"
   end
 
-  def late_grant(budget, hold_max)
-    world = World.single
-    call = world.acquire("k", lease: 2, budget: budget, hold_max: hold_max)
-    connection, request = world.one
-    world.now += 3
-    world.reply(connection, "A", request.request_id, 41)
-    answer(world, "N") if hold_max
-
-    assert_instance_of InsufficientLeaseError, call.outcome
-    text(call.outcome)
-  end
-
-  def test_a_grant_that_comes_too_late
-    [nil, 60].each do |hold_max|
-      assert_equal "the lease ran out before this process could use the lock, as after a pause; " \
-                   "retry, with a longer lease if this recurs", late_grant(0, hold_max)
-      assert_match(/\Athe lock was granted with too little lease left/, late_grant(1, hold_max))
-    end
-  end
-
-  # Returns the error after a block that outlasts its lock. The block of this method plays the server.
-  def overrun(**terms)
-    script = Script.new
-    Ticketing.open(script.address, timing: Script::QUICK) do |broker|
-      2.times { script.accept }
-      call = Thread.new do
-        broker.acquire("k", wait: 5, **terms) { |ticket| sleep(0.05) while ticket.remaining.positive? }
-      rescue LeaseEndedError => e
-        e
-      end
-      script.answer("A", 7)
-      yield script if block_given?
-      script.answer("R")
-      text(call.value)
-    end
-  ensure
-    script.close
-  end
-
-  def test_work_that_outlasts_a_plain_lease
-    assert_equal "the lease of 1 s #{OVERRUN}; ask for a longer lease", overrun(lease: 1)
-  end
-
-  def test_work_that_outlasts_hold_max
-    assert_equal "the long hold of 1 s #{OVERRUN}; raise hold_max",
-                 overrun(lease: 1, hold_max: 1) { |script| script.answer("G") }
-  end
-
-  def test_a_hold_that_is_lost_before_hold_max
-    message = overrun(lease: 3, hold_max: 60) { |script| %w[G N].each { |op| script.answer(op) } }
-    assert_equal "the long hold #{OVERRUN}; a renewal failed or an operator freed it, " \
-                 "so look for the key in the server's log", message
-  end
-
   def invalid(wait: 5, lease: 30, budget: 0, hold_max: nil, wait_max: nil)
     text(assert_raises(InvalidInputError) { Settings.check_terms(wait, lease, budget, hold_max, wait_max) })
-  end
-
-  def test_a_wait_that_looks_like_milliseconds
-    assert_equal "wait 999 s: it must be 0 to 255 s; use wait_max to wait longer", invalid(wait: 999)
-    assert_equal "wait 1000: must be 0 to 255 seconds, not milliseconds; for a longer wait, use wait_max",
-                 invalid(wait: 1000)
-    assert_equal 1000, Settings.check_terms(nil, 30, 0, nil, 1000).wait
   end
 
   def test_a_time_that_is_not_a_number

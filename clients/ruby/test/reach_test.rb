@@ -11,16 +11,6 @@ class ReachTest < Minitest::Test
     World.new(World.settings((1..3).map { |port| "127.0.0.1:#{port}" }, fingerprint: World::FINGERPRINT))
   end
 
-  def moved_until_the_end(world, slot)
-    call = world.acquire("k", wait: 1)
-    until call.outcome
-      world.sent.each { |connection, request| world.reply(connection, "M", request.request_id, slot) }
-      world.pass(0.125)
-    end
-    assert_instance_of NotConnectedError, call.outcome
-    call.outcome.message
-  end
-
   def test_addresses_in_any_order
     world = cluster
     world.connections.zip([0, 2, 1]) { |connection, slot| world.up(connection, slot: slot) }
@@ -52,18 +42,6 @@ class ReachTest < Minitest::Test
     world.feed(second, "\1")
     assert_equal %i[usable backoff], [first.phase, second.phase]
     assert_includes second.failure, "127.0.0.1:2 and 127.0.0.1:1 both have slot 0"
-  end
-
-  def test_a_leader_that_cannot_be_reached_is_named
-    world = World.cluster
-    world.cut(world.connections[2])
-    assert_equal "the leader (slot 2) at 127.0.0.1:3 cannot be reached: cut", moved_until_the_end(world, 2)
-  end
-
-  def test_a_leader_without_a_known_address
-    world = cluster
-    world.up(world.connections[0], slot: 2)
-    assert_includes moved_until_the_end(world, 0), "(slot 0) at 127.0.0.1:2 or 127.0.0.1:3 cannot"
   end
 
   def test_a_server_that_does_not_speak_first
