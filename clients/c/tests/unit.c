@@ -14,6 +14,7 @@
 #include "ca_file.h"
 #include "file.h"
 #include "options.h"
+#include "protocol.h"
 #include "timer.h"
 
 #define SECRET "0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef"
@@ -189,6 +190,25 @@ static void statuses_have_names(void **state) {
     assert_string_equal(ticketing_status_name((ticketing_status)200), "Unknown");
 }
 
+/* The scenarios replace the vectors' ids with the client's own, which are small. */
+static void a_request_id_has_64_bits(void **state) {
+    (void)state;
+    const uint64_t id = 0xf1f2f3f4f5f6f7f8;
+    const uint8_t timeout[] = {'T', 0, 8, 0xf1, 0xf2, 0xf3, 0xf4, 0xf5, 0xf6, 0xf7, 0xf8};
+    uint8_t frame[REQUEST_SIZE_MAX];
+    keys *keys = nullptr;
+    assert_int_equal(keys_new(&(ticketing_key){"k", 1}, 1, &keys), TICKETING_OK);
+    protocol_acquire(frame, id, 1, 30, keys);
+    assert_memory_equal(frame + 3, timeout + 3, sizeof id);
+    protocol_release(frame, id, 1, keys);
+    assert_memory_equal(frame + 3, timeout + 3, sizeof id);
+    keys_release(keys);
+
+    reply reply;
+    assert_int_equal(protocol_decode(timeout, sizeof timeout, 0, &reply), sizeof timeout);
+    assert_true(reply.request_id == id);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(timers_are_due_in_order),
@@ -199,6 +219,7 @@ int main(void) {
         cmocka_unit_test(a_key_given_as_a_path_is_hidden),
         cmocka_unit_test(a_comment_on_an_end_line_hides_the_next_certificate),
         cmocka_unit_test(statuses_have_names),
+        cmocka_unit_test(a_request_id_has_64_bits),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

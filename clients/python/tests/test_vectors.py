@@ -64,6 +64,15 @@ def test_the_scripted_server_refuses_invalid_frames(case: Case) -> None:
         decode_request(bytes.fromhex(case["hex"]))
 
 
+def test_a_request_id_has_64_bits() -> None:
+    """The scenarios replace the vectors' ids with the client's own, which are small."""
+    data = bytes.fromhex("f1f2f3f4f5f6f7f8")
+    request_id = int.from_bytes(data)
+    assert wire.acquire_frame(request_id, 1, 30, (b"k",))[3:11] == data
+    assert wire.release_frame(request_id, 1, (b"k",))[3:11] == data
+    assert wire.decode_reply(b"T\0\x08" + data, 0, 0) == (ord("T"), request_id, 0, 11)
+
+
 def accepted(voters: int) -> Session[int]:
     if voters == 0:
         session = Session[int](wire.Identity.single(), b"")

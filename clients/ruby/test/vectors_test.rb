@@ -21,6 +21,14 @@ class VectorsTest < Minitest::Test
     end
   end
 
+  # The scenarios replace the vectors' ids with the client's own, which are small.
+  def test_a_request_id_has_64_bits
+    id = 0xf1f2f3f4f5f6f7f8
+    assert_equal id, Wire.acquire_frame(id, 1, 30, ["k"]).unpack1("Q>", offset: 3)
+    assert_equal id, Wire.release_frame(id, 1, ["k"]).unpack1("Q>", offset: 3)
+    assert_equal Wire::Reply.new("T".ord, id, 0), Wire.decode_reply(["T", 8, id].pack("anQ>"), 0, 0)
+  end
+
   each_case("invalid-value-request", "order-of-checks") do |vector|
     if vector["layer"] == "frame"
       assert_raises(Server::BadFrame) { Server.decode_request(Server.bytes(vector["hex"])) }

@@ -19,6 +19,7 @@ import java.util.HexFormat;
 import java.util.List;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.DynamicTest;
+import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.TestFactory;
 
 /** The protocol's test vectors that conformance can't replay. See {@code skip_reason} in conformance/src/vectors. */
@@ -45,6 +46,20 @@ class VectorsTest {
         }
         assertTrue(tests.size() >= 20, "too few cases: " + tests.size());
         return tests.stream();
+    }
+
+    /** The scenarios replace the vectors' ids with the client's own, which are small. */
+    @Test
+    void aRequestIdHas64Bits() throws Exception {
+        long id = 0xf1f2f3f4f5f6f7f8L;
+        ByteBuffer acquire = ByteBuffer.allocate(Limits.WRITE_BATCH_SIZE_BYTES);
+        ByteBuffer release = ByteBuffer.allocate(Limits.WRITE_BATCH_SIZE_BYTES);
+        Frames.acquire(acquire, id, 1, 30, List.of(new byte[] {'k'}));
+        Frames.release(release, id, 1, List.of(new byte[] {'k'}));
+        assertEquals(List.of(id, id), List.of(requestId(acquire.array()), requestId(release.array())));
+
+        ByteBuffer timeout = ByteBuffer.wrap(HexFormat.of().parseHex("540008f1f2f3f4f5f6f7f8"));
+        assertEquals(id, Frames.decode(timeout, 0).requestId());
     }
 
     /** Whether conformance skips this case, although this client can fail it. */
