@@ -4,7 +4,7 @@ pub mod registry;
 
 use crate::clock;
 use crate::failure::{Check, Failure, fail, unhex};
-use crate::limits::{DRIVER_EXIT_LIMIT, LOG_LINE_COUNT_MAX, STEP_LIMIT};
+use crate::limits::{DRIVER_EXIT_LIMIT, LOG_LINE_COUNT_MAX, LOG_TAIL_LINE_COUNT, STEP_LIMIT};
 use crate::process::shell::{kill_group, send_signal};
 use crate::process::usage::{self, Usage};
 use std::collections::{HashMap, VecDeque};
@@ -279,7 +279,13 @@ impl Shared {
             return String::new();
         }
         let lines: Vec<&str> = log.iter().map(String::as_str).collect();
-        format!("; its last output: {}", lines.join(" | "))
+        let is_report = |line: &&str| line.contains("Sanitizer") || line.contains("DATA RACE");
+        if let Some(start) = lines.iter().position(is_report) {
+            // UBSan only names itself in the summary, which follows the error's own line.
+            return format!("; its report:\n{}", lines[start.saturating_sub(1)..].join("\n"));
+        }
+        let tail = &lines[lines.len().saturating_sub(LOG_TAIL_LINE_COUNT)..];
+        format!("; its last output: {}", tail.join(" | "))
     }
 }
 

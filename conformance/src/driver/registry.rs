@@ -67,8 +67,8 @@ pub(crate) fn client_of(driver: &str) -> &str {
 }
 
 /// Tells whether `names` contains this driver or its client, which stands for all its modes.
-pub(crate) fn is_among(driver: &str, names: &[&str]) -> bool {
-    names.contains(&driver) || names.contains(&client_of(driver))
+pub(crate) fn is_among(driver: &str, names: &[impl AsRef<str>]) -> bool {
+    names.iter().any(|name| [driver, client_of(driver)].contains(&name.as_ref()))
 }
 
 /// The Rust client is in the workspace, all others are in `clients/`.
