@@ -17,7 +17,7 @@ use tracing::warn;
 /// Limits on how long clients may delay a shutdown.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct StopLimits {
-    /// The overall deadline for ending the sessions and saving the locks in [`end_sessions`].
+    /// The overall deadline for ending the sessions and saving the locks in [`Stopping::finish`].
     pub(super) until: Instant,
     /// How long to wait for clients that make no progress.
     pub(super) patience: Duration,
@@ -45,15 +45,33 @@ pub(super) enum AnyDisk {
 }
 
 impl Stopping {
-    /// Ends the sessions, and saves the state that the next start needs.
+    /// Ends all sessions once their replies are sent or time runs out, and saves the state that the
+    /// next start needs. `all_ended` closes when no session is left.
     pub(super) async fn finish(
         self,
         shared: Arc<Shared>,
         all_ended: Receiver<()>,
         lingering: &Lingering,
     ) {
-        let single = if let Some(AnyDisk::Single(disk)) = &self.disk { Some(disk) } else { None };
-        end_sessions(&shared, all_ended, lingering, single.cloned(), self.limits).await;
+        shared.shut_down();
+        let unread_count = wait_for_sessions(&shared, all_ended, self.limits).await;
+        if unread_count > 0 {
+            warn!(
+                target: log_targets::STOP,
+                sessions = unread_count,
+                "stopped before clients had read all replies"
+            );
+        }
+
+        let closed = time::timeout_at(self.limits.next_deadline(), lingering.end());
+        let recorded = async {
+            if let Some(AnyDisk::Single(disk)) = &self.disk
+                && let Some(stopped) = shared.take_final_state()
+            {
+                disk.record_stop(stopped, self.limits.until).await;
+            }
+        };
+        let _ = tokio::join!(closed, recorded);
 
         match self.disk {
             None if self.forgets_locks => report_forgotten_locks(&shared),
@@ -79,36 +97,6 @@ fn report_forgotten_locks(shared: &Shared) {
              holders"
         );
     }
-}
-
-/// Ends all sessions once their replies are sent or time runs out, and saves the locks to `disk`,
-/// if given. `all_ended` closes when no session is left.
-async fn end_sessions(
-    shared: &Shared,
-    all_ended: Receiver<()>,
-    lingering: &Lingering,
-    disk: Option<Disk>,
-    limits: StopLimits,
-) {
-    shared.shut_down();
-    let unread_count = wait_for_sessions(shared, all_ended, limits).await;
-    if unread_count > 0 {
-        warn!(
-            target: log_targets::STOP,
-            sessions = unread_count,
-            "stopped before clients had read all replies"
-        );
-    }
-
-    let closed = time::timeout_at(limits.next_deadline(), lingering.end());
-    let recorded = async {
-        if let Some(disk) = disk
-            && let Some(stopped) = shared.take_final_state()
-        {
-            disk.record_stop(stopped, limits.until).await;
-        }
-    };
-    let _ = tokio::join!(closed, recorded);
 }
 
 /// Waits for all sessions to end, at most until `limits.until`. Checks progress at intervals of
