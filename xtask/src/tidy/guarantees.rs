@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 
 const PAGE: &str = "docs/src/guarantees.md";
 /// It names the code and the tests of each guarantee.
-const TESTS_PAGE: &str = "GUARANTEE-TESTS.md";
+const TESTS_PAGE: &str = "docs/internals/guarantee-tests.md";
 
 /// This file has examples of invalid references in its tests.
 const SELF: &str = "xtask/src/tidy/guarantees.rs";

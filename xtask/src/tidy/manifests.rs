@@ -2,7 +2,7 @@
 
 use super::Source;
 
-const DEPENDENCIES_PAGE: &str = "DEPENDENCIES.md";
+const DEPENDENCIES_PAGE: &str = "docs/internals/dependencies.md";
 
 pub(super) fn check(sources: &[Source]) -> Vec<String> {
     let text = |path: &str| sources.iter().find(|source| source.path == path).map(|s| &*s.text);
