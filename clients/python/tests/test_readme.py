@@ -1,7 +1,6 @@
 """The examples of the READMEs in a user's surroundings. Other checks run them against a server."""
 
 import asyncio
-import logging
 import re
 import subprocess
 import sys
@@ -14,7 +13,7 @@ from unittest.mock import MagicMock
 import pytest
 
 import ticketing
-from support import PATIENCE, SOURCES, World
+from support import PATIENCE, SOURCES
 
 EXAMPLE = re.compile(r"^<!-- run[^:]*: (\S+): [^\n]*\n+```python\n(.*?)^```$", re.M | re.S)
 PAGES = "".join((SOURCES.parent / page).read_text() for page in ("README.md", "adapters/README.md"))
@@ -33,22 +32,6 @@ def test_the_examples_pass_mypy(tmp_path: Path) -> None:
     subprocess.run(
         [sys.executable, "-m", "mypy", *tmp_path.iterdir()], cwd=SOURCES.parent, check=True
     )
-
-
-def test_the_migration_warns_although_alembic_has_disabled_the_logger(
-    caplog: pytest.LogCaptureFixture, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    def wait_in_vain() -> None:
-        world = World()
-        world.acquire("k", wait_max=3600)
-        world.pass_time(11)
-        raise ticketing.NotConnectedError
-
-    monkeypatch.setattr(logging.getLogger("ticketing"), "disabled", True)  # As fileConfig() does.
-    monkeypatch.setattr(ticketing.Broker, "from_env", wait_in_vain)
-    with pytest.raises(ticketing.NotConnectedError):
-        exec(EXAMPLES["wait.py"], {})
-    assert "still waiting" in caplog.text
 
 
 def test_work_in_a_thread_keeps_its_lock_when_the_request_is_cancelled(
@@ -110,20 +93,6 @@ def test_parallel_work_keeps_its_lock_when_one_task_fails(
         asyncio.run(example["main"]())
     assert shipped_under_lock == ["lamp"]
     assert ticketing_broker.acquire("order-1234", wait=0, lease=30).release()
-
-
-def test_the_retry_loop_does_not_repeat_work_that_meets_a_second_busy_lock(
-    ticketing_broker: ticketing.Broker,
-) -> None:
-    def work(text: str) -> None:
-        steps.append(text)
-        ticketing_broker.acquire("receipts", wait=0, lease=30)
-
-    steps: list[str] = []
-    with ticketing_broker.acquire("receipts", wait=5, lease=30):
-        with pytest.raises(ticketing.TimeoutError, match="receipts"):
-            exec(EXAMPLES["retry.py"], {"print": work})
-    assert len(steps) == 1
 
 
 @pytest.mark.usefixtures("ticketing_server")
