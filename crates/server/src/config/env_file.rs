@@ -14,7 +14,9 @@ use std::collections::BTreeMap;
 use std::ffi::{OsStr, OsString};
 use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
-use ticketing_auth::{decode, excerpt, is_url, read_bounded, trimmed_lines, visible_path};
+use ticketing_auth::{
+    decode, excerpt, is_blank, is_url, read_bounded, trimmed_lines, visible_path,
+};
 
 /// The long name of the `--env-file` flag.
 pub(super) const LONG: &str = "env-file";
@@ -47,6 +49,7 @@ struct Variable {
     value: Secret,
     /// See [`Assignment::is_plain`].
     is_plain: bool,
+    line: usize,
     /// The file and line that set the variable, for messages.
     place: String,
 }
@@ -103,7 +106,7 @@ impl EnvFiles {
             let place = place(path, line);
             if let Some(text) = value {
                 let Ok(value) = text.parse();
-                self.variables.insert(name, Variable { value, is_plain, place });
+                self.variables.insert(name, Variable { value, is_plain, line, place });
             } else if !self.variables.contains_key(&name)
                 && environment.iter().all(|(other, _)| *other != *name)
             {
@@ -145,12 +148,13 @@ impl EnvFiles {
         }
         faults.extend(fault.map(message));
 
+        let text = decode(&bytes).unwrap_or_default();
         let settings = Settings::command();
         for name in settings.get_arguments().filter_map(|arg| arg.get_env()?.to_str()) {
-            let Some(Variable { value, is_plain, place }) = file.variables.get(name) else {
+            let Some(Variable { value, is_plain, line, place }) = file.variables.get(name) else {
                 continue;
             };
-            let remedy = "put only NAME=VALUE on the line, without `export` or a comment";
+            let remedy = remedy(&text, *line);
             let is_from_unit = name == STATE_DIR
                 && std::env::var_os(STATE_DIR) == std::env::var_os(UNIT_STATE_DIR);
             match std::env::var_os(name) {
@@ -232,6 +236,18 @@ fn advise(error: &io::Error) -> String {
              lines"
         ),
         _ => format!("{error}; check that the file exists and that this user can read it"),
+    }
+}
+
+/// Says how to write a line, numbered from 1, so that systemd reads its setting.
+fn remedy(text: &str, line: usize) -> &'static str {
+    let mut lines = std::iter::once("").chain(text.lines()).skip(line - 1);
+    if lines.next().is_some_and(|above| above.ends_with('\\')) {
+        "remove the \\ at the end of the line above, because it joins the two lines"
+    } else if lines.next().is_some_and(|own| own.trim_ascii_start().starts_with(is_blank)) {
+        "remove the byte order mark or other invisible character at the start of the line"
+    } else {
+        "put only NAME=VALUE on the line, without `export` or a comment"
     }
 }
 

@@ -351,6 +351,22 @@ fn the_service_only_refuses_to_start_if_a_setting_is_lost() {
 }
 
 #[test]
+fn a_lost_setting_is_blamed_on_what_hid_it_from_systemd() {
+    for (before, cause) in [
+        ("\u{feff}", "byte order mark"),
+        ("A=1\n\u{feff}", "byte order mark"),
+        ("# As in C:\\ticketing\\\n", "the line above"),
+        ("DATA=C:\\ticketing\\\n", "the line above"),
+        ("\u{feff}# A comment.\n\texport ", "`export`"),
+    ] {
+        let file = format!("{before}TICKETING_MAX_KEYS=5");
+        let line = "check --listen 127.0.0.1:0 --expect-env a.env";
+        let Ended { status, errors, .. } = run_with([file.as_bytes(), b""], line, &[]);
+        assert_eq!((status.code(), errors.contains(cause)), (Some(1), true), "{file}: {errors}");
+    }
+}
+
+#[test]
 fn the_units_own_state_directory_never_stands_in_for_that_of_the_file() {
     let files: [&[u8]; 2] = ["\u{feff}TICKETING_STATE_DIR=/data".as_bytes(), b""];
     for (unit, is_lost) in [("state", true), ("overridden", false)] {
