@@ -15,17 +15,23 @@ const FORM = join(__dirname, "deployment-form");
 /** How many of a search's first hits a reader looks at. */
 const HIT_COUNT_MAX = 3;
 
-/** The page that a search for each language must find. The search can't tell C, C++ and C# apart. */
-const LANGUAGES = {
+/** The page or section that each search must find. The search can't tell C, C++ and C# apart. */
+const SEARCHES = {
+  "daily job": "long-jobs.html#run-a-daily-job",
   Go: "go.html",
+  golang: "go.html",
   Java: "java.html",
   JavaScript: "javascript.html",
-  Kotlin: "java.html",
+  Kotlin: "java-kotlin.html",
   Python: "python.html",
+  restart: "restarts.html",
   Ruby: "ruby.html",
   Rust: "rust.html",
   TypeScript: "javascript.html",
 };
+
+/** The sections of a client's guide. They begin with what every reader needs, so that a reader can stop early. */
+const SECTIONS = "Take a lock|Fence a write|Long jobs|A cluster|Testing|Options|Errors|Frameworks|Pitfalls".split("|");
 
 /** @type {(...path: string[]) => string} */
 const read = (...path) => readFileSync(join(...path), "utf8");
@@ -103,13 +109,23 @@ test("the README of each client and adapter is in the sidebar", () => {
   }
 });
 
-test("a search for a language finds its guide among the first hits", () => {
+test("the guides of all clients have the same sections", () => {
+  const [clients] = matches(read(__dirname, "src/SUMMARY.md"), /^# Clients$([^]*?)^# /gm);
+  const guides = matches(clients, /\((.*\.md)\)/g);
+  assert.notDeepEqual(guides, []);
+
+  for (const guide of guides) {
+    assert.deepEqual(matches(read(__dirname, "src", guide), /^## (.*)/gm), SECTIONS, guide);
+  }
+});
+
+test("a search for a language or a task finds its page among the first hits", () => {
   const search = loadSearch();
 
-  for (const [language, page] of Object.entries(LANGUAGES)) {
-    const hits = search(language).slice(0, HIT_COUNT_MAX);
-    const isFound = hits.some((hit) => hit.startsWith(`${page}#`));
-    assert.ok(isFound, `a search for ${language} finds ${hits.join(", ")}`);
+  for (const [term, page] of Object.entries(SEARCHES)) {
+    const hits = search(term).slice(0, HIT_COUNT_MAX);
+    const isFound = hits.some((hit) => hit.startsWith(page));
+    assert.ok(isFound, `a search for ${term} finds ${hits.join(", ")}`);
   }
 });
 

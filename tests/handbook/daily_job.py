@@ -18,7 +18,7 @@ from recipes import recipe
 from servers import PATIENCE_SECONDS, free_address, init, temporary_processes
 
 TABLE, SCRIPT, CRONTAB = (
-    recipe("Run a job once a day", language, "long-jobs") for language in ("sql", "sh", "crontab")
+    recipe("Run a daily job", language, "long-jobs") for language in ("sql", "sh", "crontab")
 )
 OUTAGE_SECONDS = 20
 DAY, NEXT_DAY = "2030-03-04", "2030-03-05"
@@ -45,7 +45,9 @@ class Shop:
         self.database = database
         *settings, line = CRONTAB.replace("locks.example", address).splitlines()
         assert "%" not in line, "cron ends the command there"
-        self.line = self.localised(line.split(maxsplit=5)[-1])
+        program, arguments = line.split(maxsplit=6)[-2:]
+        assert program == "/usr/bin/ticketing", "cron doesn't have the user's PATH"
+        self.line = f"ticketing {self.localised(arguments)}"
         self.environment = dict(setting.split("=", 1) for setting in settings)
         self.environment |= {"PATH": os.environ["PATH"], "PGHOST": database.info.host}
 
