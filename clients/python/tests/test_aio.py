@@ -2,7 +2,7 @@
 
 import asyncio
 from collections.abc import AsyncIterator, Awaitable, Callable
-from contextlib import asynccontextmanager
+from contextlib import asynccontextmanager, suppress
 
 import pytest
 
@@ -141,22 +141,27 @@ def test_a_timeout_scope_releases_the_late_grant() -> None:
     run(test)
 
 
-def test_cancelling_just_after_the_grant_releases_it() -> None:
+@pytest.mark.parametrize("turn_count", range(6))
+def test_a_deadline_that_meets_the_grant_loses_no_ticket(turn_count: int) -> None:
+    async def acquire(broker: AsyncBroker, deadline: asyncio.Timeout) -> AsyncTicket:
+        async with deadline:
+            return await broker.acquire("k", wait=5, lease=30)
+
     async def test(table: Bench) -> None:
-        task = asyncio.create_task(table.broker.acquire("k", wait=5, lease=30))
+        deadline = asyncio.timeout(None)
+        task = asyncio.create_task(acquire(table.broker, deadline))
         peer, request = await table.next()
-        engine = table.broker._backend.engine
         peer.reply("A", request.request_id, 7)
-        while engine._acquires.calls():
-            # Ends after the reply was handled, but before the task continues.
+        # The grant takes a few turns of the loop to reach the task.
+        for _ in range(turn_count):
             await asyncio.sleep(0)
         if not task.done():
-            task.cancel()
-            with pytest.raises(asyncio.CancelledError):
-                await task
-        else:
-            task.result().abandon()
-        assert (await table.answer("R")).token == 7
+            deadline.reschedule(0)
+
+        with suppress(TimeoutError):
+            (await task).abandon()
+        while (await table.answer("R")).token != 7:
+            pass  # A withdrawal can come first.
 
     run(test)
 
