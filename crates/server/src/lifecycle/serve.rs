@@ -94,8 +94,8 @@ async fn serve_alone(
              server's locks; stopping"
         }
         Displaced::ByMount => {
-            "is now on another device or mount, because a disk was mounted or detached; stopping. \
-             Mount the right disk, and start the server again"
+            "is now on another device or mount, because a disk was mounted or unmounted; \
+             stopping. Mount the right disk, and start the server again"
         }
     };
     error!(target: log_targets::ROLE, "{} {what}", shared.directory);

@@ -1,4 +1,4 @@
-//! A disk that is detached or mounted under a running single server. A symbolic link to another
+//! A disk that is unmounted or mounted under a running single server. A symbolic link to another
 //! file system stands for the mount, which would need root.
 
 use super::advice::assert_steps;
