@@ -52,6 +52,30 @@ test("a cancelled acquire is withdrawn once, and its place is free at once", asy
   );
 });
 
+test("a deadline that coincides with the grant loses no ticket", async () => {
+  const server = await serve({ onRequest: silent });
+  const lateDeadline = new AbortController();
+  const broker = connect(server.address, { listener: { acquired: () => lateDeadline.abort() } });
+  const hasReleased = (token: bigint): boolean => server.requests.some((one) => one.op === "R" && one.token === token);
+  await broker.ready(5);
+
+  // The deadline wins, and the grant crosses the withdrawal.
+  await assert.rejects(broker.acquire("k", { ...TIMES, signal: AbortSignal.timeout(200) }), { code: "Cancelled" });
+  await until(() => server.requests.length === 2, "the request and its withdrawal arrive");
+  server.peers[0]!.grant(server.requests[0]!, 1001n);
+  await until(() => hasReleased(1001n), "the grant is released");
+
+  // The grant wins, and the deadline passes before the caller resumes.
+  const acquire = broker.acquire("k", { ...TIMES, signal: lateDeadline.signal });
+  await until(() => server.requests.length === 4, "the second request arrives");
+  server.peers[0]!.grant(server.requests[3]!, 1002n);
+  const ticket = await acquire;
+  await broker.close();
+  assert.ok(lateDeadline.signal.aborted);
+  assert.equal(ticket.token, 1002n);
+  assert.ok(!hasReleased(1002n));
+});
+
 test("many calls share a signal without a warning about a leak", async (context) => {
   const warn = context.mock.method(process, "emitWarning");
   const server = await serve({ onRequest: silent });
