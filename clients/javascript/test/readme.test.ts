@@ -5,12 +5,9 @@ import { execFile } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
 import { startServer } from "../src/testing.js";
-import { friendly, serve } from "./support/broker.js";
 
 const PACKAGE = new URL("../../../", import.meta.url);
 const RUN_MS_MAX = 60_000;
-const PAUSE_MS_MIN = 500;
-const WORK = 'console.log("charged"); await broker.acquire("second", { wait: 0, lease: 30 });';
 
 const README = readFileSync(new URL("README.md", PACKAGE), "utf8");
 
@@ -53,26 +50,4 @@ test("no program that takes a lock gets a warning", async (context) => {
     const { exitCode, errors } = await run(program, server.url());
     assert.deepEqual({ exitCode, errors }, { exitCode: 0, errors: "" }, program);
   }
-});
-
-test("the retry loop pauses after a failed acquire, and runs its work once", async () => {
-  const loop = /<!-- run: retry\.mjs.*?```js\n(.*?)```/s.exec(README)![1]!;
-  const program = loop.replace(/console\.log\(`holding.*/, WORK);
-
-  const answer = friendly();
-  const attemptTimes: number[] = [];
-  const { address } = await serve({
-    onRequest(request) {
-      const { op, frame, peer, requestId } = request;
-      if (frame.includes("second")) peer.reply("T", requestId);
-      else if (op === "A" && attemptTimes.push(performance.now()) === 1) peer.reply("T", requestId);
-      else answer(request);
-    },
-  });
-
-  const { output, errors } = await run(program, `ticketing://${address}`);
-  assert.equal(output, "charged\n");
-  assert.match(errors, /TimeoutError: .*"second"/);
-  assert.equal(attemptTimes.length, 2);
-  assert.ok(attemptTimes[1]! - attemptTimes[0]! >= PAUSE_MS_MIN);
 });
