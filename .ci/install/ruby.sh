@@ -5,7 +5,7 @@ set -euo pipefail
 . "$(dirname "$0")/../lib/install.sh"
 . "$(dirname "$0")/../lib/gems.sh"
 
-debian openssl redis-server
+debian libsqlite3-0 openssl redis-server
 conda_forge ruby/oldest ruby=3.3.6
 conda_forge ruby/newest ruby=4.0.6
 # Only these, because the folder also has programs such as its own openssl.
@@ -14,8 +14,8 @@ for name in bundle gem rake ruby; do
 done
 
 # Debian 13 has Ruby 3.3 too. clients/ruby/scripts/env.sh makes these gems available.
-debian_gems ruby/gems trixie puma rubocop ruby-{activesupport,ast,concurrent,connection-pool,i18n,nio4r,parallel,progressbar,rack,rainbow} \
-  ruby-{redis-client,regexp-parser,rspec-core,rspec-support,rubocop-ast,sidekiq,timecop,tzinfo,unicode-display-width,whitequark-parser}
+debian_gems ruby/gems trixie puma rubocop ruby-{activesupport,ast,concurrent,connection-pool,i18n,mini-portile2,nio4r,parallel,progressbar,rack} \
+  ruby-{rainbow,redis-client,regexp-parser,rspec-core,rspec-support,rubocop-ast,sidekiq,sqlite3,timecop,tzinfo,unicode-display-width,whitequark-parser}
 # Puma's parser asks for Ruby's library by Debian's name.
 library="$CI_TOOLS/ruby/oldest/lib/libruby-3.3.so.3.3"
 [ -e "$library" ] || ln -sf libruby.so.3.3 "$library"
