@@ -5,6 +5,8 @@ require "scripted"
 # Interrupts calls at every line of the library in turn, holds them up, and makes calls in a signal handler.
 class InterruptTest < Minitest::Test
   LIBRARY = File.expand_path("../lib/ticketing/", __dir__)
+  README = File.read(File.expand_path("../README.md", __dir__), encoding: "UTF-8")
+  class_eval(README[/^def acquire_within.*?^end$/m])
 
   def setup
     @server = Granter.new(2)
@@ -19,6 +21,28 @@ class InterruptTest < Minitest::Test
 
   def test_an_interrupt_at_any_line_leaves_no_lock
     at_every_line { acquire { nil } }
+  end
+
+  def test_the_readmes_deadline_loses_no_ticket_at_any_step
+    GC.disable # A lost ticket's finalizer would release its lock.
+    expire = -> { Thread.current.raise(Timeout::Error) }
+    outcomes = []
+    (0..).find do |step|
+      ticket = nil
+      was_reached = at_step(step, expire) do
+        ticket = acquire_within(Server::TIMEOUT, @broker, "k", wait: 5, lease: 30)
+      rescue Timeout::Error
+        nil
+      end
+      was_released = ticket&.release
+      outcomes << was_released if was_reached
+      !was_reached
+    end
+
+    Timeout.timeout(Server::TIMEOUT) { sleep 0.01 until @server.held.empty? }
+    assert_equal Set[nil, true], outcomes.to_set, "both the deadline and the grant must have won"
+  ensure
+    GC.enable
   end
 
   def test_an_interrupted_release_can_be_called_again
