@@ -80,8 +80,36 @@ static void close_waits_for_the_withdrawal_if_the_loss_shows_only_after_the_erro
     expect_withdrawal_during_close(&pair, &acquire);
 }
 
+/* The listener runs after the grant has arrived, but before the acquire's callback. */
+static void cancel_at_grant(void *operation, const ticketing_event *event) {
+    if (event->kind == TICKETING_EVENT_ACQUIRED) {
+        ticketing_operation_cancel(*(ticketing_operation **)operation);
+    }
+}
+
+/* The conformance scenarios withdraw/granted-* cancel just before the grant arrives. */
+static void a_cancel_just_after_the_grant_leaves_the_ticket_to_the_callback(void **state) {
+    (void)state;
+    ticketing_operation *operation = NULL;
+    pair pair = connect_pair_with(cancel_at_grant, &operation);
+    call call;
+    start_acquire(&pair, &TIMES, &call, &operation);
+    received acquire = next_request(&pair);
+    reply_to(&pair, &acquire, 'A');
+
+    assert_int_equal(outcome_of(&call), TICKETING_OK);
+    assert_int_equal(ticketing_ticket_token(call.ticket), TOKEN);
+
+    ticketing_operation_free(operation);
+    ticketing_ticket_free(call.ticket);
+    received release = next_release(&pair);
+    reply_to(&pair, &release, 'R');
+    end(&pair);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_cancel_just_after_the_grant_leaves_the_ticket_to_the_callback),
         cmocka_unit_test_teardown(close_waits_for_the_withdrawal_of_a_paused_wait, reset_clocks),
         cmocka_unit_test_teardown(close_waits_for_the_withdrawal_of_a_paused_long_wait, reset_clocks),
         cmocka_unit_test_teardown(close_waits_for_the_withdrawal_if_the_loss_shows_only_after_the_error, reset_clocks),

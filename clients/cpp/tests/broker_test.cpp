@@ -300,6 +300,25 @@ TEST_F(BrokerTest, CallbacksAndCancelling) {
     EXPECT_EQ(cancelled.get_future().get(), TICKETING_ERROR_CANCELLED);
 }
 
+// The conformance scenarios withdraw/granted-* cancel just before the grant arrives.
+TEST_F(BrokerTest, ACancelJustAfterTheGrantLeavesTheTicketToTheCallback) {
+    std::promise<ticketing::Operation> started;
+    std::promise<std::unique_ptr<ticketing::Ticket>> granted;
+    // The listener runs after the grant has arrived, but before the acquire's callback.
+    ticketing::Broker broker(ticketing::Options(server().address()).listener([&](const ticketing_event &event) {
+        if (event.kind == TICKETING_EVENT_ACQUIRED) {
+            started.get_future().get().cancel();
+        }
+    }));
+    started.set_value(broker.acquire_async(
+        {"k"}, times, [&](ticketing_status, auto ticket) { granted.set_value(std::move(ticket)); }));
+
+    const std::unique_ptr<ticketing::Ticket> ticket = granted.get_future().get();
+    ASSERT_NE(ticket, nullptr);
+    EXPECT_EQ(server().releases, 0);
+    EXPECT_EQ(ticket->release(), ticketing::ReleaseOutcome::released);
+}
+
 const ticketing::AcquireOptions short_lease{seconds(5), seconds(1)};
 
 void wait_for_lease_end(ticketing::Ticket &ticket) {
