@@ -3,5 +3,5 @@
 set -euo pipefail
 . "$(dirname "$0")/../lib/install.sh"
 
-debian binutils clang-22 clang-format-22 clang-tidy-22 faketime libcmocka-dev libssl-dev ninja-build openssl pkg-config valgrind
+debian binutils clang-22 clang-format-22 clang-tidy-22 faketime libcmocka-dev libsqlite3-dev libssl-dev ninja-build openssl pkg-config valgrind
 program python3 python3

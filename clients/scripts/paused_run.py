@@ -30,7 +30,7 @@ PROMPT = "<step>"
 #: By file suffix, a statement that prints the prompt and waits for a line or the end of its input.
 PAUSES = {
     ".c": f'puts("{PROMPT}"); fflush(stdout); getchar();',
-    ".cpp": f'std::cout << "{PROMPT}" << std::endl; std::cin.get();',
+    ".cpp": f'std::puts("{PROMPT}"); std::fflush(stdout); std::getchar();',
     ".cs": f'Console.WriteLine("{PROMPT}"); Console.ReadLine();',
     ".go": f'fmt.Println("{PROMPT}"); fmt.Scanln()',
     ".java": f'System.out.println("{PROMPT}"); '

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Builds and runs a source file with the client: scripts/example.sh example.c
+# Builds and runs a source file with the client: scripts/example.sh example.c [LINKER_OPTION...]
 set -eu
 source_file="$(realpath "$1")"
 client="$(cd "$(dirname "$0")/.." && pwd)"
@@ -13,5 +13,5 @@ cmake --install "$build" --prefix "$work/installed" >/dev/null
 export PKG_CONFIG_PATH
 PKG_CONFIG_PATH="$(dirname "$(find "$work/installed" -name ticketing.pc)")"
 # shellcheck disable=SC2046
-cc -Wall -Wextra -Werror "$source_file" -o "$work/example" $(pkg-config --cflags --libs --static ticketing)
+cc -std=c23 -Wall -Wextra -Werror "$source_file" -o "$work/example" $(pkg-config --cflags --libs --static ticketing) "${@:2}"
 "$work/example"

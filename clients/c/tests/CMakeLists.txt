@@ -38,18 +38,6 @@ target_link_libraries(test-exit PRIVATE ticketing OpenSSL::Crypto)
 add_test(NAME exit COMMAND ticketing-server dev -- $<TARGET_FILE:test-exit>)
 add_test(NAME exit-tls COMMAND ticketing-server dev --tls -- $<TARGET_FILE:test-exit>)
 
-include(readme.cmake)
-set(readme ${CMAKE_CURRENT_SOURCE_DIR}/../README.md)
-extract_example(${readme} retry readme_retry 30 "status = work(broker)")
-extract_example(${readme} example overrun_first 2 "work(broker)")
-extract_example(${readme} retry overrun_retry 2 "work(broker)")
-foreach(name overrun retry)
-  add_executable(test-${name} ${name}.c)
-  target_include_directories(test-${name} PRIVATE ${CMAKE_CURRENT_BINARY_DIR})
-  target_link_libraries(test-${name} PRIVATE ticketing)
-  add_test(NAME ${name} COMMAND ticketing-server dev -- $<TARGET_FILE:test-${name}>)
-endforeach()
-
 # Linking to the target instead of its file would bring in the shared OpenSSL, which is never unloaded.
 add_library(plug-in MODULE plug_in.c)
 target_include_directories(plug-in PRIVATE ../include)
@@ -76,6 +64,6 @@ add_test(NAME android COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/android.sh)
 add_test(NAME names COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/names.sh $<TARGET_FILE:ticketing>)
 add_test(NAME consumer COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/consumer.sh ${CMAKE_BINARY_DIR})
 set_tests_properties(unit blocking broker burst cancel client_name dev dial events hold latch portable-latch lease line lookup
-  reasons release wait withdrawal exit exit-tls overrun retry unload urls vectors android names consumer PROPERTIES TIMEOUT 120)
+  reasons release wait withdrawal exit exit-tls unload urls vectors android names consumer PROPERTIES TIMEOUT 120)
 # AddressSanitizer trips over the guard zones that a cancelled thread leaves on its stack. This keeps them off the stack.
 set_tests_properties(cancel PROPERTIES ENVIRONMENT ASAN_OPTIONS=detect_stack_use_after_return=1)
