@@ -25,7 +25,7 @@ SCRIPT = Path(__file__).resolve().relative_to(ROOT)
 
 #: The programs that the check cannot apply to, by page and file, with the reason.
 EXEMPT = {
-    ("clients/csharp/README.md", "Metrics.cs"): "it does no work under its lock",
+    ("clients/csharp/README.md", "Metrics.cs"): "it takes no lock",
     ("clients/javascript/README.md", "metrics.mjs"): "it takes no lock",
     ("clients/python/README.md", "metrics.py"): "it takes no lock",
     ("clients/go/gocron/README.md", "main.go"): "a scheduler must keep running after a job fails",

@@ -191,6 +191,7 @@ try_csharp() {
   <PropertyGroup>
     <OutputType>Exe</OutputType>
     <TargetFramework>net10.0</TargetFramework>
+    <ImplicitUsings>enable</ImplicitUsings>
     <UseAppHost>false</UseAppHost>
   </PropertyGroup>
 </Project>

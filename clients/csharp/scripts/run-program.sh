@@ -19,5 +19,7 @@ compile=(dotnet "$(newest sdks)/Roslyn/bincore/csc.dll" -nologo -noconfig -nulla
 cp "$built"/*.dll "$work"
 rm "$work/${program##*/}.dll"
 libraries=("$work"/*.dll)
-"${compile[@]}" -warnaserror "${libraries[@]/#/-r:}" -out:"$work/Program.dll" "$source_file"
+# The implicit usings of `dotnet new console`.
+printf 'global using %s;\n' System{,.Collections.Generic,.IO,.Linq,.Net.Http,.Threading,.Threading.Tasks} >"$work/Usings.cs"
+"${compile[@]}" -warnaserror "${libraries[@]/#/-r:}" -out:"$work/Program.dll" "$work/Usings.cs" "$source_file"
 dotnet exec --runtimeconfig "$program.runtimeconfig.json" "$work/Program.dll"

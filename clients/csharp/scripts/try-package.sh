@@ -17,6 +17,7 @@ cat >Example.csproj <<XML
   <PropertyGroup>
     <OutputType>Exe</OutputType>
     <TargetFramework>net10.0</TargetFramework>
+    <ImplicitUsings>enable</ImplicitUsings>
     <UseAppHost>false</UseAppHost>
   </PropertyGroup>
   <ItemGroup>

@@ -3,86 +3,55 @@ using System.Diagnostics;
 using System.IO;
 using System.Linq;
 using System.Text.RegularExpressions;
-using System.Threading;
 using System.Threading.Tasks;
 using NUnit.Framework;
 
 namespace Ticketing.Tests
 {
-    /// <summary>Runs the README's programs with work that goes wrong.</summary>
+    /// <summary>Runs the README's sale in the situations that <c>clients/scripts/sales.py</c> can't set up without a database.</summary>
     [TestFixture]
     public sealed class ReadmeTests : BrokerFixture
     {
-        /// <summary>Runs the example's Main, because an unhandled exception would dump core.</summary>
-        private const string Caller = @"
-            class Caller
+        /// <summary>Replaces the program's one sale, so that one compilation serves all situations.</summary>
+        private const string Sales = """
+            foreach (string order in new[] { "overtaken", "second-lock", "paid", "paid", "late" })
             {
-                static async Task Main()
-                {
-                    try { await Program.Run(); }
-                    catch (TicketingException error) { Console.WriteLine(""failed: "" + error.Message); }
-                    catch (OperationCanceledException) { Console.WriteLine(""failed: cancelled""); }
-                }
-            }";
+                try { Console.WriteLine($"{order}: {await SellAsync(5, order)}"); }
+                catch (LockTimeoutException) { Console.WriteLine($"{order}: failed"); }
+            }
+            """;
+
+        /// <summary>What happens during a payment. Like the next sale, the newer holder has token 2.</summary>
+        private const string Payment = """
+            if (order == "overtaken") await database.ClaimAsync(5, 2);
+            if (order == "second-lock") throw new LockTimeoutException();
+            """;
 
         private static readonly TimeSpan RunTimeMax = TimeSpan.FromMinutes(2);
         private static readonly string Client = Path.Combine(VectorTests.Folder(), "..", "clients", "csharp");
 
         [Test]
-        public async Task TheFirstProgramReportsWorkThatOutlastsItsLease()
+        public async Task TheSaleSellsItsSeatOnce()
         {
-            string program = Example("Program.cs", "await Task.Delay(ticket.Remaining + TimeSpan.FromSeconds(0.1));")
-                .Replace("lease: TimeSpan.FromSeconds(30)", "lease: TimeSpan.FromSeconds(5)");
+            string readme = File.ReadAllText(Path.Combine(Client, "README.md"));
+            string program = Regex.Match(readme, "<!-- run: Sale.cs: .*?```csharp(.*?)```", RegexOptions.Singleline).Groups[1].Value;
+            program = Regex.Replace(program, ".*\"seat 5: .*", _ => Sales);
+            program = Regex.Replace(program, ".*\"charging .*", line => line.Value + Payment);
 
-            string output = await Run(program + Caller, Serve(ScriptedServer.GrantAll()));
+            string output = await Run(program, Serve(ScriptedServer.GrantAll()));
 
-            Assert.That(output, Does.Contain("failed: the lease of 5 s ended before the work did"));
-        }
+            Assert.That(output, Is.EqualTo("""
+                charging overtaken
+                refunding payment-1
+                overtaken: try again
+                charging second-lock
+                second-lock: failed
+                charging paid
+                paid: yours
+                paid: yours
+                late: sold to someone else
 
-        [Test]
-        public async Task TheLoopRetriesTheAcquireButNotTheWork()
-        {
-            string program = Example("Retry.cs", "Console.WriteLine(\"charged\"); await broker.AcquireAsync(\"busy\", times);");
-
-            int acquires = 0;
-            Action<Received> grant = ScriptedServer.GrantAll();
-            ScriptedServer server = Serve(request =>
-            {
-                if (request.Op == 'A' && (Interlocked.Increment(ref acquires) == 1 || request.Key == "busy"))
-                {
-                    request.Peer.Reply('T', request.RequestId);
-                }
-                else
-                {
-                    grant(request);
-                }
-            });
-
-            string output = await Run(program + Caller, server);
-
-            Assert.That(output.Split('\n').Count(line => line == "charged"), Is.EqualTo(1), output);
-            Assert.That(output, Does.Match("failed: timed out .*\"busy\""));
-        }
-
-        [Test]
-        public async Task TheProviderReportsALockThatEndsDuringTheLastStep()
-        {
-            // After a pause, a step can finish normally although its token is about to be cancelled.
-            string program = Example("Provider.cs", "", "distributed-lock")
-                .Replace("Task.Delay(100, handle.HandleLostToken)", "Task.WhenAny(Task.Delay(-1, handle.HandleLostToken))")
-                .Replace("TimeSpan.FromSeconds(30), holdMax: TimeSpan.FromDays(1)", "TimeSpan.FromSeconds(5), holdMax: TimeSpan.FromSeconds(5)");
-
-            string output = await Run(program + Caller, Serve(ScriptedServer.GrantAll()));
-
-            Assert.That(output, Does.Contain("failed: cancelled"));
-        }
-
-        /// <summary>Returns the README's program with that file name, with the work in place of the line that it prints.</summary>
-        private static string Example(string name, string work, string folder = "")
-        {
-            string readme = File.ReadAllText(Path.Combine(Client, folder, "README.md"));
-            string example = Regex.Match(readme, $"<!-- run[^:]*: {name}: .*?```csharp(.*?)```", RegexOptions.Singleline).Groups[1].Value;
-            return Regex.Replace(example, "Console.WriteLine.*holding .*", work).Replace("static async Task Main", "internal static async Task Run");
+                """));
         }
 
         private static async Task<string> Run(string program, ScriptedServer server)
