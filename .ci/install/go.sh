@@ -12,3 +12,7 @@ if ! is_complete "$CI_TOOLS/staticcheck" "$staticcheck"; then
 fi
 go -C "$(dirname "$0")/../../clients/go/metrics" mod download
 go -C "$(dirname "$0")/../../clients/go/gocron" mod download
+
+# The guide's sale links Debian's SQLite, because compiling the driver's own copy is slow.
+debian libsqlite3-dev
+go mod download "$(grep --only-matching 'github.com/mattn/go-sqlite3@v[0-9.]*' "$(dirname "$0")/../../clients/go/README.md")"

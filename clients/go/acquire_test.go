@@ -8,6 +8,7 @@ import (
 	"reflect"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"ticketing.example/ticketing-client/internal/wire"
@@ -284,6 +285,47 @@ func TestPassedDeadlineEndsTheCallLikeTheContext(t *testing.T) {
 	_, err := broker.Acquire(lateContext{background}, "k", terms10)
 	expect(t, err, ErrCancelled)
 	expect(t, err, context.DeadlineExceeded)
+}
+
+// pausedContext blocks Acquire until the deadline, so that the call finds an earlier grant at the same moment.
+type pausedContext struct{ context.Context }
+
+func (c pausedContext) Done() <-chan struct{} {
+	<-c.Context.Done()
+	return c.Context.Done()
+}
+
+func TestDeadlineThatCoincidesWithTheGrantLosesNoTicket(t *testing.T) {
+	const limit, token = 200 * time.Millisecond, 8
+	// If both are ready, select picks the grant or the deadline at random, so each order gets many rounds.
+	for round := range 150 {
+		synctest.Test(t, func(t *testing.T) {
+			_, broker, theirs := stuck(t)
+			requests := arrivals(&peer{t: t, Conn: theirs})
+			ctx, cancel := context.WithTimeout(background, limit)
+			defer cancel()
+			done := acquire(pausedContext{ctx}, broker, "k", terms10)
+			request := next(t, requests)
+
+			time.Sleep(limit + time.Duration(round%3-1)) // Just before the deadline, at it, or just after it.
+			request.from.reply(wire.Reply{Op: wire.Granted, ID: request.ID, Token: token})
+			got := await(t, done)
+			if got.err == nil {
+				got.ticket.Abandon()
+			} else {
+				expect(t, got.err, context.DeadlineExceeded)
+			}
+
+			began := time.Now()
+			release := next(t, requests)
+			if release.Keys[0] == wire.WithdrawalKey(request.from.nonce) {
+				release = next(t, requests)
+			}
+			if release.Kind != wire.Release || release.Token != token || time.Since(began) != 0 {
+				t.Fatalf("sent %+v after %v, want an immediate release", release.Request, time.Since(began))
+			}
+		})
+	}
 }
 
 func TestInvalidInput(t *testing.T) {

@@ -38,7 +38,7 @@ func TestTheFirstProgramOfTheReadmeFailsAfterAnOverrun(t *testing.T) {
 }
 
 func TestTheLongHoldOfTheReadmeFailsAfterAnOverrunInItsLastStep(t *testing.T) {
-	shorten := strings.NewReplacer("2 * time.Hour", "3 * time.Second", "step <= 3", "step <= 1")
+	shorten := strings.NewReplacer("2 * time.Hour", "3 * time.Second", "step := range 3", "range 1")
 	expectOverrun(t, shorten.Replace(readmeProgram(t, "nightly-import")))
 }
 
