@@ -219,8 +219,8 @@ fn the_documentation_of_the_client_quotes_this_example() {
     let example = unindented(include_str!("../src/main.rs"));
     let readme = include_str!("../../../crates/client/README.md");
     for page in [readme, include_str!("../../../crates/client/src/lib.rs")].map(unindented) {
-        let excerpts: Vec<_> =
-            page.split("```").filter_map(|it| it.strip_prefix("rust,ignore")).collect();
+        let ignored = page.split("```").filter_map(|it| it.strip_prefix("rust,ignore"));
+        let excerpts: Vec<_> = ignored.filter(|it| !it.contains("fn main(")).collect();
         assert_eq!(excerpts.len(), 2);
         for excerpt in excerpts {
             assert!(example.contains(excerpt), "the example lacks:{excerpt}");

@@ -71,6 +71,39 @@ async fn a_grant_that_races_with_the_cancel_is_released() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_timeout_that_coincides_with_the_grant_loses_no_ticket() {
+    let limit = Duration::from_millis(200);
+    for is_granted_first in [true, false] {
+        let (broker, mut network) = single();
+        let mut peer = network.accept().await;
+        settle().await;
+        let mut call = Box::pin(tokio::time::timeout(limit, broker.acquire("k", options(5, 30))));
+        let acquire = tokio::select! {
+            biased;
+            result = &mut call => panic!("{result:?}"),
+            request = peer.request() => request,
+        };
+        tokio::time::sleep(limit).await;
+
+        // On another thread, the grant can arrive after the timeout but before the call is dropped.
+        if !is_granted_first {
+            assert!((&mut call).await.is_err());
+        }
+        peer.reply(acquire.granted(8)).await;
+        settle().await;
+
+        if is_granted_first {
+            assert_eq!(call.await.expect("in time").expect("granted").token(), 8);
+        } else {
+            let begin = Instant::now();
+            drop(call);
+            assert_eq!(peer.request().await.token, Some(8));
+            assert_eq!(begin.elapsed(), Duration::ZERO);
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn cancelled_calls_take_no_room() {
     let builder = Broker::builder().address("localhost:1").pending_limit(1);
     let (broker, mut network) = network(builder, BUFFER_SIZE_BYTES);
