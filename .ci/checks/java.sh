@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Builds, lints and tests the Java client, its Kotlin module and its adapters, warnings denied. Checks their public API,
-# and runs the last release's examples.
+# and runs the Kotlin guide's examples and those of the last release.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 .ci/install/java.sh
@@ -19,4 +19,5 @@ export CONFORMANCE_SERVER="${CONFORMANCE_SERVER:-$PROGRAMS/ticketing-server}" PA
 mvn --batch-mode --no-transfer-progress --file "$client" -DfailIfNoTests=true verify
 export IS_BUILT=1
 "$client/scripts/public-api.sh"
+clients/scripts/run_examples.py "$client" clients/java/kotlin/README.md
 tests/compatibility/released_examples.py "$client" clients/java/README.md

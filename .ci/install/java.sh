@@ -1,11 +1,12 @@
 #!/usr/bin/env bash
-# The plugins and libraries of the Java client, Checkstyle and ktlint.
+# The plugins and libraries of the Java client, SQLite's driver for its examples, Checkstyle and ktlint.
 set -euo pipefail
 . "$(dirname "$0")/../lib/install.sh"
 cd "$(dirname "$0")/../../clients/java"
 
 debian openssl
 program python3 python3
+scripts/sqlite-jar.sh >/dev/null
 
 tools="$CI_TOOLS/java"
 poms="$(cat pom.xml ./*/pom.xml | sha256sum)"

@@ -3,7 +3,7 @@
 # of a local repository with the files of this work tree. FOLDER has the program ticketing-server: git.sh FOLDER [TRIAL...]
 . "$(dirname "$0")/empty-place.sh"
 tools="$(realpath --canonicalize-missing "${CI_TOOLS:-$checkout/target/ci-tools}")"
-all=(npm pnpm pnpm10 pip bundler cargo go gocron c cpp java java_adapters csharp)
+all=(npm pnpm pnpm10 pip bundler cargo go gocron c cpp java java_adapters kotlin csharp)
 trials=("${@:2}")
 [ $# -gt 1 ] || trials=("${all[@]}")
 published="$(project repository)"
@@ -169,6 +169,11 @@ try_java() {
   maven_repository
   follow clients/java maven
   program clients/java Example.java
+  PATH="$packages:$PATH" locks follow clients/java java
+  program clients/java Sale.java
+  PATH="$packages:$PATH" follow clients/java sale | grep 'seat 5: yours'
+  rm Sale.java
+
   echo 'class Helper { ticketing.junit.TestServer server; }' >Helper.java
   dependency="$(shown clients/java gradle)"
   touch settings.gradle
@@ -182,6 +187,19 @@ sourceSets.main.java.srcDir(".")
 application { mainClass = "Example" }
 GRADLE
   locks gradle --quiet --offline --no-daemon --gradle-user-home ../gradle -Dmaven.repo.local="$repository" run
+}
+
+try_kotlin() {
+  local repository
+  maven_repository
+  follow clients/java/kotlin maven
+  shown clients/java/kotlin gradle >build.gradle.kts
+  mkdir -p src/main/kotlin
+  block clients/java/kotlin "run: Example.kt:" >src/main/kotlin/Main.kt
+  # Maven Central has Kotlin's plugin too, so the trial doesn't need Gradle's plugin portal. It must leave no daemon behind.
+  echo 'pluginManagement { repositories { mavenCentral() } }' >settings.gradle
+  locks gradle --quiet --no-daemon -Pkotlin.compiler.execution.strategy=in-process --gradle-user-home ../gradle \
+    -Dmaven.repo.local="$repository" run
 }
 
 try_csharp() {

@@ -44,10 +44,8 @@ program Example.java java/src/main/java
 project ticketing-client "" >java/pom.xml
 run java Example
 
-# ReadmeTest.kt compares this file with the README.
 kotlin="$(sed -n 's/.*<kotlin.version>\(.*\)<.*/\1/p' "$client/kotlin/pom.xml")"
-mkdir kotlin
-cp "$client/kotlin/src/test/kotlin/Example.kt" kotlin
+client="$client/kotlin" program Example.kt kotlin
 project ticketing-client-kotlin "
     <sourceDirectory>.</sourceDirectory>
     <plugins>

@@ -1,6 +1,7 @@
 package ticketing;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertInstanceOf;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 import static ticketing.ScriptedServer.friendly;
@@ -18,10 +19,14 @@ import java.util.concurrent.ForkJoinWorkerThread;
 import java.util.concurrent.LinkedBlockingQueue;
 import java.util.concurrent.RejectedExecutionException;
 import java.util.concurrent.TimeUnit;
+import java.util.concurrent.TimeoutException;
 import java.util.concurrent.atomic.AtomicInteger;
+import java.util.function.BooleanSupplier;
 import java.util.stream.IntStream;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
 
 /** How results reach the program's threads. */
 @Timeout(60)
@@ -157,6 +162,38 @@ class CallbackTest {
             }
             assertEquals(List.of('A', 'R'), server.requests.stream().map(ScriptedServer.Received::op).toList());
             assertEquals(1, server.requests.get(1).token());
+        }
+    }
+
+    /** The README recommends {@code orTimeout} for a wait of less than a second. */
+    @ParameterizedTest
+    @ValueSource(booleans = {false, true})
+    void aGrantThatCoincidesWithOrTimeoutIsReleased(boolean isDeliveredAtOnce) throws Exception {
+        var deliveries = new LinkedBlockingQueue<Runnable>();
+        try (ScriptedServer server = ScriptedServer.single(friendly())) {
+            BooleanSupplier isReleased = () -> server.requests.stream().anyMatch(r -> r.op() == 'R' && r.token() == 1);
+            BrokerOptions options = BrokerOptions.single(server.address()).withCallbackExecutor(deliveries::add);
+            try (Broker broker = Broker.connect(options)) {
+                CompletableFuture<Ticket> call = broker.acquireAsync("k", TIMES);
+                Runnable delivery = deliveries.take();
+                // A future runs its newest action first, so this delivers before the broker has noticed the timeout.
+                var timedOut = call.whenComplete((_, _) -> {
+                    if (isDeliveredAtOnce) {
+                        delivery.run();
+                    }
+                });
+                call.orTimeout(200, TimeUnit.MILLISECONDS);
+
+                ExecutionException failure = assertThrows(ExecutionException.class, timedOut::get);
+                assertInstanceOf(TimeoutException.class, failure.getCause());
+                if (!isDeliveredAtOnce) {
+                    // Closing the broker would release an undelivered grant too.
+                    until(isReleased, "the release");
+                }
+            }
+
+            // Closing has waited for the releases that had begun, and the garbage collector can't begin one any more.
+            assertTrue(isReleased.getAsBoolean());
         }
     }
 }

@@ -34,7 +34,7 @@ class ScopeTest {
         val source = unindented("../kotlin/src/test/kotlin/ticketing/ScopeTest.kt")
         val example = source.substringAfter("\n// Example:\n").substringBefore("// End.")
 
-        for (page in listOf("../README.md", "../kotlin/src/main/kotlin/ticketing/kotlin/Coroutines.kt")) {
+        for (page in listOf("../kotlin/README.md", "../kotlin/src/main/kotlin/ticketing/kotlin/Coroutines.kt")) {
             assertTrue(unindented(page).contains("```kotlin\n$example```"), page)
         }
     }
