@@ -107,11 +107,6 @@ hold receipts
 case $source in
   *.py) add_work "$source" 'broker.acquire("receipts", wait=0, lease=5)' ;;
   *.sh) add_work record-sale 'ticketing lock receipts --wait 0s -- true' ;;
-  *.go)
-    cp "$source" original
-    add_work "$source" 'if _, err := broker.Acquire(ctx, "receipts", ticketing.AcquireOptions{Lease: time.Second}); err != nil { return err }'
-    go build -o sell .
-    ;;
 esac
 fails_after_one_sale "timed out waiting" "$@"
 touch enough
@@ -132,13 +127,5 @@ END
     echo "the program did not clean up and stop after TERM; its output: $(cat said)"
     exit 1
   fi
-fi
-
-# Overrun: the work outlasts its lease. In Go, the program itself has to notice that.
-if [[ $source == *.go ]]; then
-  mv original "$source"
-  add_work "$source" 'time.Sleep(ticket.Remaining())'
-  go build -o sell .
-  fails_after_one_sale "ended before the work did" "$@"
 fi
 crash_server

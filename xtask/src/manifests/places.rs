@@ -110,6 +110,10 @@ const PLACES: &[(&str, &[&str])] = &[
     ),
     ("clients/java/client/pom.xml", PARENT),
     ("clients/java/junit/pom.xml", PARENT),
+    (
+        "clients/java/kotlin/README.md",
+        &["implementation(\"{{maven_group}}:{{client}}-kotlin:{{version}}\")", CLONE],
+    ),
     ("clients/java/kotlin/pom.xml", PARENT),
     ("clients/java/shedlock/README.md", DEPENDENCY),
     ("clients/java/shedlock/pom.xml", PARENT),
