@@ -10,18 +10,16 @@ const CLIENT: &str = "clients/go";
 /// Modules with dependencies of their own.
 const OTHER_MODULES: [&str; 3] =
     ["clients/go/gocron/", "clients/go/metrics/", "clients/go/scripts/"];
-/// Pages of the handbook that contain Go programs.
-const PAGES: [&str; 1] = ["docs/src/errors.md"];
 /// The module's folders. One of them separates the module path from the rest of an import.
 const INSIDE: [&str; 2] = ["/internal/", "/ticketingtest"];
 
 /// Copied into the module: its zip can contain neither links nor files from outside.
 const LICENCES: [&str; 2] = ["LICENSE-APACHE", "LICENSE-MIT"];
 
-/// Fills the client's Go sources, the programs in documents, and the licence texts.
+/// Fills the client's Go sources, the programs in its READMEs, and the licence texts.
 pub(super) fn fill(files: &mut Files, project: &Project) -> Result<(), String> {
     let module = project.value("go_module")?;
-    for path in sources()?.into_iter().chain(PAGES.map(str::to_owned)) {
+    for path in sources()? {
         let text = files.text(&path)?;
         *text = fill_imports(text, module);
     }

@@ -168,7 +168,6 @@ const PLACES: &[(&str, &[&str])] = &[
         ],
     ),
     ("crates/client/README.md", &[" --git {{repository}}.git\n"]),
-    ("docs/src/errors.md", &["\"{{go_module}}=$REPOSITORY/clients/go\" && go mod tidy &&"]),
     ("docs/src/testing.md", &["With `{{maven_group}}:ticketing-junit`"]),
     (
         "packaging/helm/ticketing/Chart.yaml",
