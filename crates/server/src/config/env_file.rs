@@ -14,9 +14,7 @@ use std::collections::BTreeMap;
 use std::ffi::{OsStr, OsString};
 use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
-use ticketing_auth::{
-    decode, excerpt, is_blank, is_url, read_bounded, trimmed_lines, visible_path,
-};
+use ticketing_auth::{decode, excerpt, is_url, read_bounded, trimmed_lines, visible_path};
 
 /// The long name of the `--env-file` flag.
 pub(super) const LONG: &str = "env-file";
@@ -154,7 +152,7 @@ impl EnvFiles {
             let Some(Variable { value, is_plain, line, place }) = file.variables.get(name) else {
                 continue;
             };
-            let remedy = remedy(&text, *line);
+            let remedy = remedy(&text, *line, *is_plain);
             let is_from_unit = name == STATE_DIR
                 && std::env::var_os(STATE_DIR) == std::env::var_os(UNIT_STATE_DIR);
             match std::env::var_os(name) {
@@ -240,12 +238,13 @@ fn advise(error: &io::Error) -> String {
 }
 
 /// Says how to write a line, numbered from 1, so that systemd reads its setting.
-fn remedy(text: &str, line: usize) -> &'static str {
-    let mut lines = std::iter::once("").chain(text.lines()).skip(line - 1);
-    if lines.next().is_some_and(|above| above.ends_with('\\')) {
+fn remedy(text: &str, line: usize, is_plain: bool) -> &'static str {
+    let mut lines = std::iter::once("").chain(trimmed_lines(text)).skip(line - 1);
+    let (above, own) = (lines.next().unwrap_or_default(), lines.next().unwrap_or_default());
+    if text.contains(&format!("\u{feff}{own}")) {
+        "save the file as UTF-8 without a byte order mark"
+    } else if is_plain && !own.contains(" #") && above.ends_with('\\') {
         "remove the \\ at the end of the line above, because it joins the two lines"
-    } else if lines.next().is_some_and(|own| own.trim_ascii_start().starts_with(is_blank)) {
-        "remove the byte order mark or other invisible character at the start of the line"
     } else {
         "put only NAME=VALUE on the line, without `export` or a comment"
     }

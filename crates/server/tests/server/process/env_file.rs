@@ -357,6 +357,8 @@ fn a_lost_setting_is_blamed_on_what_hid_it_from_systemd() {
         ("A=1\n\u{feff}", "byte order mark"),
         ("# As in C:\\ticketing\\\n", "the line above"),
         ("DATA=C:\\ticketing\\\n", "the line above"),
+        ("A=1\r# C:\\\r", "the line above"),
+        ("# C:\\\nexport ", "`export`"),
         ("\u{feff}# A comment.\n\texport ", "`export`"),
     ] {
         let file = format!("{before}TICKETING_MAX_KEYS=5");
