@@ -108,11 +108,15 @@ class Run:
                 raise self.error(f"still waiting for {what} after {EXAMPLE_SECONDS_MAX} s")
             time.sleep(pause)
 
-    def finish(self) -> int:
-        """Let the program run to its end, and return its exit status."""
+    def resume(self) -> None:
+        """Let the program continue without further pauses."""
         assert self.process.stdin is not None
         self.process.stdin.close()
         self.send(signal.SIGCONT)
+
+    def finish(self) -> int:
+        """Let the program run to its end, and return its exit status."""
+        self.resume()
         self.wait_until("the program's end", self.has_ended, POLL_SECONDS)
         return self.process.returncode
 

@@ -3,6 +3,7 @@
 import re
 import sqlite3
 import sys
+import time
 from collections.abc import Callable
 from contextlib import ExitStack, closing
 from functools import partial
@@ -22,6 +23,8 @@ ORDER = "order-1234"
 PAYMENT = re.compile(r'^([ \t]*).*"charging.*\n', re.M)
 #: Longer than any sale needs to be compiled and to give up.
 RIVAL_LEASE_SECONDS = 250
+#: How long another writer blocks the database. Every driver can wait for 3 s or more.
+WRITER_SECONDS = 0.3
 
 
 class Case(NamedTuple):
@@ -57,9 +60,14 @@ CASES = [
 ]
 
 
+def has_database(example: Example) -> bool:
+    """Return whether a sale uses SQLite. No driver for C# can be installed without NuGet."""
+    return not example.file.endswith(".cs")
+
+
 def cases(example: Example) -> list[Case]:
-    """Return the cases for a program. If it has no database, we can't change its seat."""
-    return [one for one in CASES if DATABASE in example.text or not (one.before or one.meanwhile)]
+    """Return the cases for a program. C#'s `ReadmeTests` has those that change the seat."""
+    return [one for one in CASES if has_database(example) or not (one.before or one.meanwhile)]
 
 
 def check_statements(example: Example) -> None:
@@ -76,6 +84,15 @@ def query(run: Run, statement: str) -> list[tuple[object]]:
     """Run a statement on the program's database."""
     with closing(sqlite3.connect(run.project / DATABASE, autocommit=True)) as database:
         return database.execute(statement).fetchall()
+
+
+def interrupt_with_a_writer(run: Run) -> None:
+    """Lock the database for a moment after the payment, as the sale of another seat would."""
+    run.freeze_in_step(1)
+    with closing(sqlite3.connect(run.project / DATABASE, autocommit=True)) as database:
+        database.execute("BEGIN EXCLUSIVE")
+        run.resume()
+        time.sleep(WRITER_SECONDS)
 
 
 def begin(example: Example, case: Case, stack: ExitStack) -> Callable[[], None]:
@@ -96,9 +113,11 @@ def begin(example: Example, case: Case, stack: ExitStack) -> Callable[[], None]:
         if case.outlasts_lease:
             run.freeze_in_step(1)
             tokens = [(token,) for token in run.tokens()]
-            if DATABASE in example.text and query(run, "SELECT fence FROM seats") != tokens:
+            if has_database(example) and query(run, "SELECT fence FROM seats") != tokens:
                 raise run.error("it must commit its exact token before it takes the payment")
         else:
+            if CHARGE in case.lines and has_database(example):
+                interrupt_with_a_writer(run)
             run.finish()
             if run.tokens() and not case.is_key_held:
                 raise run.error("it has not released its lock")
@@ -116,5 +135,5 @@ def finish(example: Example, case: Case, run: Run) -> None:
     lines = re.findall(r"^(?:charging|refunding|seat 5:) .*", run.output(), re.M)
     if lines != case.lines:
         raise run.error(f"it must print {case.lines}")
-    if DATABASE in example.text and query(run, "SELECT owner FROM seats") != [(case.owner,)]:
+    if has_database(example) and query(run, "SELECT owner FROM seats") != [(case.owner,)]:
         raise run.error(f"the seat's owner must be {case.owner}")
