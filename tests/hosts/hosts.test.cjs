@@ -252,7 +252,7 @@ scenario("systemd.md leads to a lock from another machine, and growing.md on to 
     for (const [mistake, words] of [
       ["sudo sed -i s,/etc/ticketing/,, /etc/ticketing.new/server.env", /TICKETING_TOKEN_FILE: the token file cannot be read/],
       // The old server has a file of that name.
-      ["sudo rm /etc/ticketing.new/key.pem", /key\.pem/],
+      ["sudo rm /etc/ticketing.new/key.pem", /TICKETING_TLS_KEY: /],
       ["sudo chmod 600 /etc/ticketing.new/peer-token", /Permission denied/],
     ]) {
       await server.paste(stage + mistake);
