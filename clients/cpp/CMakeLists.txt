@@ -1,5 +1,5 @@
 cmake_minimum_required(VERSION 4.4)
-project(ticketing-cpp VERSION 0.4.0 LANGUAGES C CXX DESCRIPTION "C++23 client for the Ticketing lock server")
+project(ticketing-cpp VERSION 0.5.0 LANGUAGES C CXX DESCRIPTION "C++23 client for the Ticketing lock server")
 
 option(TICKETING_CPP_TESTS "Build tests and the conformance driver" OFF)
 set(TICKETING_SANITIZE "" CACHE STRING "Sanitizers, for example address,undefined or thread")

@@ -3,7 +3,7 @@
   <modelVersion>4.0.0</modelVersion>
   <groupId>example.ticketing</groupId>
   <artifactId>ticketing-client-parent</artifactId>
-  <version>0.4.0</version>
+  <version>0.5.0</version>
   <packaging>pom</packaging>
   <name>Ticketing for the JVM</name>
   <description>Java client for the Ticketing lock server, its Kotlin extensions and its adapters</description>

@@ -4,7 +4,7 @@
   <parent>
     <groupId>example.ticketing</groupId>
     <artifactId>ticketing-client-parent</artifactId>
-    <version>0.4.0</version>
+    <version>0.5.0</version>
   </parent>
   <artifactId>ticketing-junit</artifactId>
   <name>Ticketing for JUnit</name>

@@ -2,5 +2,5 @@
 
 module Ticketing
   # Version of this library.
-  VERSION = "0.4.0"
+  VERSION = "0.5.0"
 end
