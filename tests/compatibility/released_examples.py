@@ -59,9 +59,6 @@ def changed_examples(root: Path, release: str, readme: Path) -> list[str]:
     [old_module] = GO_MODULE.findall(git("show", f"{release}:{PROJECT}"))
     [new_module] = GO_MODULE.findall((root / PROJECT).read_text("utf-8"))
     released = released.replace(old_module, new_module)
-    # Follow the upgrade step for 0.3.0's package for node-cron, in the import and in the command.
-    released = released.replace('"ticketing-client-node-cron"', '"ticketing-client/node-cron"')
-    released = released.replace("/ticketing-client-node-cron ", "/ticketing-client ")
 
     current = examples(readme.read_text("utf-8"))
     return [block for code, block in examples(released).items() if code not in current]
