@@ -25,9 +25,12 @@ pub(crate) const WAIT_WARNING: &str = "still waiting for \"";
 /// What precedes the key in the line about a lock that was lost under a block.
 pub(crate) const LOSS_WARNING: &str = "the lock on \"";
 
+/// Names and values of environment variables.
+pub(crate) type Variables = Vec<(&'static str, String)>;
+
 pub(crate) struct Driver {
-    /// The command that has started it, and its directory.
-    origin: (String, PathBuf),
+    /// The command that has started it, its directory, and its additional variables.
+    origin: (String, PathBuf, Variables),
     commands: mpsc::UnboundedSender<String>,
     shared: Arc<Shared>,
     child: Child,
@@ -76,10 +79,20 @@ pub(crate) struct Pending {
 impl Driver {
     /// Starts `command` with `sh -c`.
     pub(crate) fn start(command: &str, directory: &Path) -> std::io::Result<Self> {
+        Self::start_with(command, directory, Vec::new())
+    }
+
+    /// Like [`Self::start`], with additional environment variables.
+    pub(crate) fn start_with(
+        command: &str,
+        directory: &Path,
+        variables: Variables,
+    ) -> std::io::Result<Self> {
         let mut child = Command::new("sh")
             .args(["-c", command])
             .current_dir(directory)
             .env_remove("TICKETING_CLIENT_NAME")
+            .envs(variables.clone())
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
             .stderr(Stdio::piped())
@@ -97,13 +110,13 @@ impl Driver {
             )),
             tokio::spawn(read_log(child.stderr.take().ok_or_else(missing)?, Arc::clone(&shared))),
         ];
-        let origin = (command.to_owned(), directory.to_owned());
+        let origin = (command.to_owned(), directory.to_owned(), variables);
         Ok(Self { origin, commands, shared, child, tasks })
     }
 
     /// Starts another process of the same driver.
     pub(crate) fn another(&self) -> std::io::Result<Self> {
-        Self::start(&self.origin.0, &self.origin.1)
+        Self::start_with(&self.origin.0, &self.origin.1, self.origin.2.clone())
     }
 
     /// Sends a signal to all processes of the driver. After `STOP` it waits for all their threads,

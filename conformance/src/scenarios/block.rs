@@ -1,6 +1,7 @@
 //! Group `block`: a block whose lock was lost never ends as a silent success.
 
 use super::messages::documented;
+use super::slot_out_of_turn;
 use crate::clock;
 use crate::failure::{Check, fail, hex};
 use crate::limits::{QUIET_TIME, STEP_LIMIT};
@@ -17,6 +18,8 @@ const WITHOUT_DISPOSER: &[&str] = &["c", "cpp", "go", "java", "python", "ruby", 
 const TOKEN: u64 = 45_324;
 /// A little longer than the lease of [`Fate::SlowRelease`].
 const SLOW_RELEASE_TIME: Duration = Duration::from_millis(3_200);
+/// A little longer than the work of [`Fate::FreedInOutage`].
+const OUTAGE_TIME: Duration = Duration::from_millis(1_500);
 const LOG_POLL: Duration = Duration::from_millis(10);
 
 /// The words with which `LeaseEnded` names each cause.
@@ -45,10 +48,13 @@ const CAUSES: [(&str, Fate, &[&str]); 4] = [
 #[derive(Clone, Copy, PartialEq)]
 enum Fate {
     /// The lease lasts, and the attempts of the release get these answers, of which the last one
-    /// repeats. `E` is `NotActive`, `x` cuts the connection, and `-` is no answer.
+    /// repeats. `E` is `NotActive`, `L` is `NoLeader`, `x` cuts the connection, and `-` is no
+    /// answer. With `M`, the server is a cluster.
     Kept(&'static str),
     /// Likewise, but the answers prove that an operator has freed the key.
     Freed(&'static str),
+    /// The release has to wait for a connection, and then gets `N`.
+    FreedInOutage,
     /// The release begins in time, but is refused until the lease has ended, and then gets `N`.
     SlowRelease,
     /// The work outlasts the lease, although the server still has the lock at the release.
@@ -73,6 +79,7 @@ pub(super) fn scenarios() -> Vec<Scenario> {
         ("refused-release", Fate::Kept("ER")),
         ("repeated-release", Fate::Kept("xN")),
         ("repeated-and-refused-release", Fate::Kept("xEN")),
+        ("repeated-and-redirected-release", Fate::Kept("xMLN")),
         ("interrupted-release", Fate::Kept("IN")),
         ("interrupted-and-refused-release", Fate::Kept("IEN")),
         ("unanswered-release", Fate::Kept("-N")),
@@ -82,6 +89,8 @@ pub(super) fn scenarios() -> Vec<Scenario> {
         ("lost-hold", Fate::LostHold),
         ("forced-release", Fate::Freed("N")),
         ("forced-and-refused-release", Fate::Freed("EN")),
+        ("forced-and-redirected-release", Fate::Freed("MLN")),
+        ("forced-release-without-connection", Fate::FreedInOutage),
     ] {
         for (form, is_disposer) in [("", false), ("-in-disposer", true)] {
             for (error, has_own_error) in [("", false), ("-with-own-error", true)] {
@@ -108,6 +117,7 @@ impl Case {
     fn options(self) -> String {
         let times = match self.fate {
             Fate::Kept(_) | Fate::Freed(_) => "lease=30 work_ms=1",
+            Fate::FreedInOutage => "lease=30 work_ms=1000",
             Fate::SlowRelease => "lease=3 work_ms=1",
             Fate::Overrun => "lease=1 work_ms=1300",
             Fate::HoldOverrun => "lease=3 hold_max=4 work_ms=4300",
@@ -122,7 +132,8 @@ impl Case {
     fn expected(self, language: &str) -> (&'static str, bool) {
         let unnoticed = if self.has_own_error { "failed" } else { "ok" };
         match (language, self.fate) {
-            (_, Fate::Kept(_) | Fate::SlowRelease) | ("cpp", Fate::Freed(_)) => (unnoticed, false),
+            (_, Fate::Kept(_) | Fate::SlowRelease)
+            | ("cpp", Fate::Freed(_) | Fate::FreedInOutage) => (unnoticed, false),
             ("csharp", _) if self.is_disposer => (unnoticed, true),
             _ if !self.has_own_error => ("error LeaseEnded", false),
             _ if self.is_disposer || language == "java" => ("failed attached", false),
@@ -132,7 +143,12 @@ impl Case {
 }
 
 async fn check(context: TestContext, case: Case) -> Check {
-    let (mut server, broker) = context.single().await?;
+    let (mut server, broker) = match case.fate {
+        Fate::Kept(answers) | Fate::Freed(answers) if answers.contains('M') => {
+            context.cluster(3).await?
+        }
+        _ => context.single().await?,
+    };
     let key = hex(context.own_key().as_bytes());
     let mut block = broker.send("block", &format!("key={key} {}", case.options()));
     let outcome = serve(&mut server, block.outcome(), case.fate).await?.text;
@@ -195,7 +211,7 @@ async fn serve<T>(
                 answers.chars().take(count('R') + 1).last()
             }
             ('R', Fate::SlowRelease) if request.at < earlier[0].at + SLOW_RELEASE_TIME => Some('E'),
-            ('R', Fate::SlowRelease | Fate::LostHold) => Some('N'),
+            ('R', Fate::SlowRelease | Fate::LostHold | Fate::FreedInOutage) => Some('N'),
             ('G', Fate::LostHold) if count('G') > 0 => Some('N'),
             _ => None,
         };
@@ -204,7 +220,18 @@ async fn serve<T>(
             Some('-') => {}
             Some('x') => server.cut(request.conn, Cut::Close),
             Some('E') => server.reply(request.conn, &answer_byte('E', request.id(), 3)).await?,
+            Some('L') => server.reply(request.conn, &answer_byte('E', request.id(), 4)).await?,
+            Some('M') => {
+                let leader = slot_out_of_turn(&request) as u8;
+                server.reply(request.conn, &answer_byte('M', request.id(), leader)).await?;
+            }
             Some(op) => server.reply(request.conn, &answer(op, request.id())).await?,
+        }
+
+        // New connections get no hello until the loop asks for the next request.
+        if (request.op(), fate) == ('A', Fate::FreedInOutage) {
+            server.cut_all();
+            tokio::time::sleep(OUTAGE_TIME).await;
         }
         earlier.push(request);
     }

@@ -194,6 +194,7 @@ async fn unnoticed(context: TestContext) -> Check {
     same("`released` events", 1, events::settled(&broker).await?.released)
 }
 
+/// Retries that have ended make room for those of the next outage.
 async fn count_max(context: TestContext) -> Check {
     let (mut server, broker) = context.single().await?;
     let held = broker.hold_many(&mut server, BACKGROUND_COUNT_MAX + 500).await?;
@@ -206,14 +207,19 @@ async fn count_max(context: TestContext) -> Check {
     }
     tokio::time::sleep(RELEASE_WINDOW * 2).await;
     server.listen_again(0).await?;
+
     let mut tokens = HashSet::new();
-    while let Some(event) = server.event_within(STEP_LIMIT / 2).await? {
+    let patience = |count| if count < BACKGROUND_COUNT_MAX { STEP_LIMIT } else { SILENT_TIME * 2 };
+    while let Some(event) = server.event_within(patience(tokens.len())).await? {
         if let Event::Request(request) = event {
             tokens.insert(request.token());
             server.reply_success(&request, TOKEN).await?;
         }
     }
-    same("locks that are released after the outage", BACKGROUND_COUNT_MAX, tokens.len())
+    same("locks that are released after the outage", BACKGROUND_COUNT_MAX, tokens.len())?;
+
+    let held = broker.hold(&mut server, "61", TOKEN).await?;
+    unconfirmed(&mut server, &broker, &held).await.map(drop)
 }
 
 async fn time_max(context: TestContext) -> Check {

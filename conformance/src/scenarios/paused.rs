@@ -1,12 +1,14 @@
-//! A waiter is paused until after its answer grace, and its connection is lost. The server may have
-//! granted the key in the meantime, so the request must be withdrawn even if the program ends next.
+//! A waiter is paused until after its answer grace. The server may have granted the key in the
+//! meantime, so the request must be withdrawn, even if its connection is lost and the program ends.
 
 use super::timing;
 use crate::clock;
+use crate::driver::Pending;
 use crate::failure::{Check, fail};
 use crate::limits::{ANSWER_GRACE, QUIET_TIME};
 use crate::mock::frame::answer;
 use crate::suite::scenario::{Group, Scenario, TestContext};
+use crate::suite::warm_up::probe;
 use std::time::Duration;
 
 const WAIT: Duration = Duration::from_secs(1);
@@ -30,8 +32,37 @@ pub(super) fn scenarios() -> Vec<Scenario> {
                 context.alone(move |context| paused(context, option, loss))
             }));
         }
+        let name = format!("paused-{kind}-without-a-loss");
+        all.push(Scenario::new(Group::Outage, name, move |context| {
+            context.alone(move |context| still_connected(context, option))
+        }));
     }
     all
+}
+
+/// Keeps the stopped driver waiting beyond the answer grace, and checks that its call then ends.
+async fn wake_after_grace(context: &TestContext, call: &mut Pending) -> Check {
+    tokio::time::sleep(WAIT + ANSWER_GRACE + OVERRUN).await;
+
+    let woken = clock::now();
+    context.signal("CONT").await?;
+    let outcome = call.expect("error Indeterminate").await?;
+    timing("the call's end after the pause", Duration::ZERO, woken, outcome.at)
+}
+
+/// The connection shows signs of life. Otherwise the client would close it as silent, and withdraw
+/// the request for that reason.
+async fn still_connected(context: TestContext, option: &str) -> Check {
+    let (mut server, broker) = context.single().await?;
+    server.probe_answer = Some('R');
+    let mut call =
+        broker.send("acquire", &format!("key=62 lease=30 {option}={}", WAIT.as_millis()));
+    let acquire = server.request_of('A').await?;
+    probe(&mut server, &broker).await?;
+
+    context.signal("STOP").await?;
+    wake_after_grace(&context, &mut call).await?;
+    server.withdrawal(acquire.conn, acquire.id()).await.map(drop)
 }
 
 /// The server only completes new handshakes once the broker is closing, so a withdrawal that
@@ -46,12 +77,7 @@ async fn paused(context: TestContext, option: &str, loss: Loss) -> Check {
     if loss == Loss::DuringPause {
         server.cut_all();
     }
-    tokio::time::sleep(WAIT + ANSWER_GRACE + OVERRUN).await;
-
-    let woken = clock::now();
-    context.signal("CONT").await?;
-    let outcome = call.expect("error Indeterminate").await?;
-    timing("the call's end after the pause", Duration::ZERO, woken, outcome.at)?;
+    wake_after_grace(&context, &mut call).await?;
 
     if loss == Loss::AfterWaking {
         server.cut_all();

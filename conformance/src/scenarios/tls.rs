@@ -1,4 +1,7 @@
 //! Group `tls`: which certificates a client accepts, over TLS 1.2 and 1.3.
+//!
+//! The scenarios' CA is one of the system's, so each client that is given another CA file also shows
+//! that it trusts only that file.
 
 use crate::failure::{Check, fail, same_bytes};
 use crate::limits::STEP_LIMIT;
@@ -40,7 +43,16 @@ pub(super) fn scenarios(vectors: &Vectors) -> Vec<Scenario> {
             Case { names: &["lock.example"], name: "lock.example", ..Case::right() },
         );
         add("wrong-ca", Case { trust: Trust::OtherAuthority, ..Case::wrong() });
-        add("system-roots", Case { trust: Trust::System, host: "localhost", ..Case::wrong() });
+        add("system-ca", Case { trust: Trust::System, ..Case::right() });
+        add(
+            "system-ca-wrong-name",
+            Case { trust: Trust::System, names: &["lock.example"], ..Case::wrong() },
+        );
+        add(
+            "system-lacks-ca",
+            Case { trust: Trust::System, presenter: Presenter::Stranger, ..Case::wrong() },
+        );
+        add("certificate-without-key", Case { presenter: Presenter::Impostor, ..Case::wrong() });
         add(
             "wrong-host-name",
             Case { names: &["lock.example"], host: "localhost", ..Case::wrong() },
@@ -49,8 +61,17 @@ pub(super) fn scenarios(vectors: &Vectors) -> Vec<Scenario> {
         add("wrong-name-given", Case { name: "other.example", ..Case::wrong() });
         add(
             "insecure-accepts-all",
-            Case { names: &["lock.example"], trust: Trust::All, ..Case::right() },
+            Case {
+                names: &["lock.example"],
+                presenter: Presenter::Stranger,
+                trust: Trust::All,
+                ..Case::right()
+            },
         );
+    }
+    for name in NAMES {
+        let run = move |context| cluster(context, name);
+        all.push(Scenario::new(Group::Tls, format!("cluster-with-certificate-for-{name}"), run));
     }
     all.push(Scenario::new(Group::Tls, "plain-server", plain_server));
     all.push(Scenario::new(Group::Tls, "ca-file-changed", changed_ca_file));
@@ -103,6 +124,35 @@ async fn changed_ca_file(context: TestContext) -> Check {
     judge(server, new.acceptor(&NAMES, &TLS13)?, &restarted, true, &[]).await
 }
 
+/// All nodes present a certificate for `name`, which only fits the nodes that have that host.
+async fn cluster(context: TestContext, name: &'static str) -> Check {
+    let hosts = [NAMES[0], NAMES[1], NAMES[1]];
+    let acceptor = context.authority().acceptor(&[name], &TLS13)?;
+    let mut server = MockServer::listen(Identity::cluster(3)).await?.with_tls(acceptor.clone());
+    let addresses = [0, 1, 2].map(|slot| format!("{}:{}", hosts[slot], server.port(slot)));
+    let (addresses, options) = (addresses.join(","), options_of(&server.identity));
+    let ca = context.authority().ca_file();
+    context.open(&format!("addrs={addresses} {options} tls=ca:{}", ca.display())).await?;
+
+    let misnamed = Vec::from_iter((0..hosts.len()).filter(|slot| hosts[*slot] != name));
+    for slot in &misnamed {
+        server.pause(*slot, true);
+        refuses_certificate(&mut server, *slot, &acceptor).await?;
+    }
+    server.connected(hosts.len() - misnamed.len()).await
+}
+
+/// Who presents the certificate.
+#[derive(Clone, Copy)]
+enum Presenter {
+    /// The server to which the scenarios' CA has issued it.
+    Owner,
+    /// A server that lacks the certificate's key.
+    Impostor,
+    /// A server with a CA of its own.
+    Stranger,
+}
+
 #[derive(Clone, Copy)]
 enum Trust {
     Authority,
@@ -119,14 +169,21 @@ struct Case {
     host: &'static str,
     /// The option `server_name`, unless empty.
     name: &'static str,
+    presenter: Presenter,
     trust: Trust,
     accepted: bool,
 }
 
 impl Case {
     const fn right() -> Self {
-        let trust = Trust::Authority;
-        Self { names: &NAMES, host: "127.0.0.1", name: "", trust, accepted: true }
+        Self {
+            names: &NAMES,
+            host: "127.0.0.1",
+            name: "",
+            presenter: Presenter::Owner,
+            trust: Trust::Authority,
+            accepted: true,
+        }
     }
 
     const fn wrong() -> Self {
@@ -139,9 +196,14 @@ async fn run(
     case: Case,
     version: &'static SupportedProtocolVersion,
 ) -> Check {
-    let acceptor = context.authority().acceptor(case.names, version)?;
-    let server = MockServer::listen(identity()).await?;
     let other = Authority::new()?;
+    let acceptor = match case.presenter {
+        Presenter::Owner => context.authority().acceptor(case.names, version)?,
+        Presenter::Impostor => context.authority().impostor(case.names, version)?,
+        Presenter::Stranger => other.acceptor(case.names, version)?,
+    };
+    let server = MockServer::listen(identity()).await?;
+
     let tls = match case.trust {
         Trust::Authority => format!("ca:{}", context.authority().ca_file().display()),
         Trust::OtherAuthority => format!("ca:{}", other.ca_file().display()),
@@ -151,10 +213,12 @@ async fn run(
     let name = Some(case.name).filter(|name| !name.is_empty());
     let broker = open(&context, &server, case.host, name, &tls).await?;
 
-    let says: &[&str] = match case.trust {
-        Trust::OtherAuthority => &[UNKNOWN_CA, "check the file that ca= names"],
-        Trust::System => &[UNKNOWN_CA, "add the parameter ca=PATH to the URL", INTERMEDIATE_ADVICE],
-        Trust::Authority | Trust::All => &[],
+    let says: &[&str] = match (case.trust, case.presenter) {
+        (Trust::OtherAuthority, _) => &[UNKNOWN_CA, "check the file that ca= names"],
+        (Trust::System, Presenter::Stranger) => {
+            &[UNKNOWN_CA, "add the parameter ca=PATH to the URL", INTERMEDIATE_ADVICE]
+        }
+        _ => &[],
     };
     judge(server, acceptor, &broker, case.accepted, says).await
 }
@@ -188,7 +252,7 @@ async fn judge(
     }
 
     for _ in 0..server.identity.connection_count() {
-        refuses_certificate(&mut server, &acceptor).await?;
+        refuses_certificate(&mut server, 0, &acceptor).await?;
     }
 
     let mut ready = broker.send("ready", "timeout_ms=300 explain=yes");
@@ -200,9 +264,13 @@ async fn judge(
 }
 
 /// Checks that the client begins a handshake, and ends the connection without sending a proof.
-async fn refuses_certificate(server: &mut MockServer, acceptor: &TlsAcceptor) -> Check {
+async fn refuses_certificate(
+    server: &mut MockServer,
+    slot: usize,
+    acceptor: &TlsAcceptor,
+) -> Check {
     const EXPECTED: &str = "a refused certificate";
-    let tcp = attempted_handshake(server).await?;
+    let tcp = attempted_handshake(server, slot).await?;
     let stream = match timeout(STEP_LIMIT, acceptor.accept(tcp)).await {
         Ok(Ok(stream)) => stream,
         Ok(Err(_)) => return Ok(()),
@@ -210,16 +278,16 @@ async fn refuses_certificate(server: &mut MockServer, acceptor: &TlsAcceptor) ->
     };
 
     // Some clients check the certificate only after the handshake, and may have closed by now.
-    let mut conn = Conn::new(0, Stream::Tls(Box::new(stream)));
-    let _ = conn.write(&server.identity.hello(0, &conn.nonce)).await;
+    let mut conn = Conn::new(slot, Stream::Tls(Box::new(stream)));
+    let _ = conn.write(&server.identity.hello(slot, &conn.nonce)).await;
     conn.closed_by_client(STEP_LIMIT).await.or_else(|failure| fail(EXPECTED, failure.seen))
 }
 
 /// Returns the next connection on which the client begins a TLS handshake. Its bytes stay unread.
-async fn attempted_handshake(server: &mut MockServer) -> Check<TcpStream> {
+async fn attempted_handshake(server: &mut MockServer, slot: usize) -> Check<TcpStream> {
     const EXPECTED: &str = "the start of a TLS handshake";
     for _ in 0..=UNUSED_CONNECTION_COUNT_MAX {
-        let tcp = server.accept_tcp(0, STEP_LIMIT).await?;
+        let tcp = server.accept_tcp(slot, STEP_LIMIT).await?;
         let mut first = [0];
         match timeout(STEP_LIMIT, tcp.peek(&mut first)).await {
             Ok(Ok(0) | Err(_)) => {}

@@ -10,7 +10,7 @@ use crate::mock::conn::Cut;
 use crate::mock::frame::{self, Answer, Identity, NO_SLOT, Request, answer, answer_byte, leader};
 use crate::mock::server::MockServer;
 use crate::suite::scenario::{Broker, Group, Scenario, TestContext};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 const TOKEN: u64 = 0x0123_4567_89ab_cdef;
 
@@ -27,7 +27,6 @@ pub(super) fn scenarios() -> Vec<Scenario> {
         Scenario::new(Group::Withdraw, "cancelled-while-queued", cancelled_queued),
         Scenario::new(Group::Withdraw, "cancelled-then-I", cancelled_then_i),
         Scenario::new(Group::Withdraw, "cancelled-then-lost", cancelled_then_lost),
-        Scenario::new(Group::Withdraw, "granted-after-N", granted_after_n),
         Scenario::new(Group::Withdraw, "lost-then-remaining-wait", lost_then_remaining_wait),
         Scenario::new(Group::Withdraw, "lost-then-wait-0", lost_then_wait_zero),
         Scenario::new(Group::Withdraw, "lost-then-wait-is-over", lost_then_over),
@@ -41,9 +40,16 @@ pub(super) fn scenarios() -> Vec<Scenario> {
             cancelled(context, set, op)
         }));
     }
-    for (name, is_early) in [("before", true), ("after", false)] {
-        let name = format!("granted-{name}-withdrawal-is-read");
-        all.push(Scenario::new(Group::Withdraw, name, move |context| race(context, is_early)));
+    for (shape, set) in [("key", false), ("set", true)] {
+        for (when, is_early) in [("before", true), ("after", false)] {
+            let name = format!("granted-{shape}-{when}-withdrawal-is-read");
+            let run = move |context| race(context, set, is_early);
+            all.push(Scenario::new(Group::Withdraw, name, run));
+        }
+        let name = format!("granted-{shape}-after-N");
+        all.push(Scenario::new(Group::Withdraw, name, move |context| {
+            granted_after_n(context, set)
+        }));
     }
     let unknown: [(&str, Answer); 3] = [
         ("N", |id| answer('N', id)),
@@ -74,16 +80,35 @@ async fn cancel(broker: &Broker, call: &mut Pending) -> Check {
     call.expect("error Cancelled").await.map(drop)
 }
 
-/// A cancelled acquire is withdrawn at once and once, over its own connection. `op` is its answer.
-async fn cancelled(context: TestContext, set: bool, op: char) -> Check {
+/// Sends an acquire of key `a`, or of the set of `a` and `b`, and cancels it.
+async fn sent_and_cancelled(
+    context: &TestContext,
+    set: bool,
+) -> Check<(MockServer, Broker, Request, Instant)> {
     let (mut server, broker) = context.single().await?;
     let mut call = match set {
         true => broker.acquire_set("61,62", 255_000, 30),
         false => broker.acquire("61", 255_000, 30),
     };
     let acquire = server.request().await?;
-    let begun = clock::now();
+
+    let cancelled_at = clock::now();
     cancel(&broker, &mut call).await?;
+    Ok((server, broker, acquire, cancelled_at))
+}
+
+/// Checks that a request releases the grant of [`sent_and_cancelled`].
+fn releases_grant(release: &Request, set: bool) -> Check {
+    let expected = match set {
+        true => frame::release_set(release.id(), TOKEN, &[b"a", b"b"]),
+        false => frame::release(release.id(), TOKEN, b"a"),
+    };
+    same_bytes("background release", &expected, &release.bytes)
+}
+
+/// A cancelled acquire is withdrawn at once and once, over its own connection. `op` is its answer.
+async fn cancelled(context: TestContext, set: bool, op: char) -> Check {
+    let (mut server, broker, acquire, begun) = sent_and_cancelled(&context, set).await?;
     let request = server.withdrawal(acquire.conn, acquire.id()).await?;
     same("connection of the withdrawal", acquire.conn, request.conn)?;
     timing("time until the withdrawal", Duration::ZERO, begun, request.at)?;
@@ -109,9 +134,8 @@ async fn cancelled_queued(context: TestContext) -> Check {
 }
 
 /// The server grants the lock before it processes the withdrawal. The grant is released too.
-async fn race(context: TestContext, is_early: bool) -> Check {
-    let (mut server, broker, mut call, acquire) = sent(&context, 5_000).await?;
-    cancel(&broker, &mut call).await?;
+async fn race(context: TestContext, set: bool, is_early: bool) -> Check {
+    let (mut server, broker, acquire, _) = sent_and_cancelled(&context, set).await?;
     if is_early {
         server.reply_success(&acquire, TOKEN).await?;
     }
@@ -127,8 +151,7 @@ async fn race(context: TestContext, is_early: bool) -> Check {
         frame::withdrawal(withdrawal.id(), acquire.id(), &server.conns[acquire.conn].nonce);
     same_bytes("withdrawal", &expected, &withdrawal.bytes)?;
     server.reply(withdrawal.conn, &answer('R', withdrawal.id())).await?;
-    let expected = frame::release(release.id(), TOKEN, b"a");
-    same_bytes("background release", &expected, &release.bytes)?;
+    releases_grant(release, set)?;
     server.reply(release.conn, &answer('N', release.id())).await?;
     server.quiet().await?;
     same("open connections", 2, server.open_count())?;
@@ -136,17 +159,16 @@ async fn race(context: TestContext, is_early: bool) -> Check {
 }
 
 /// The server refuses the withdrawal, and grants the lock later. The grant is released.
-async fn granted_after_n(context: TestContext) -> Check {
-    let (mut server, broker, mut call, acquire) = sent(&context, 30_000).await?;
-    cancel(&broker, &mut call).await?;
+async fn granted_after_n(context: TestContext, set: bool) -> Check {
+    let (mut server, broker, acquire, _) = sent_and_cancelled(&context, set).await?;
     let withdrawal = server.withdrawal(acquire.conn, acquire.id()).await?;
     server.reply(withdrawal.conn, &answer('N', withdrawal.id())).await?;
     server.quiet().await?;
 
     server.reply_success(&acquire, TOKEN).await?;
 
-    let release = server.request_of('R').await?;
-    same_bytes("background release", &frame::release(release.id(), TOKEN, b"a"), &release.bytes)?;
+    let release = server.request().await?;
+    releases_grant(&release, set)?;
     server.reply_success(&release, TOKEN).await?;
     broker.acquire_and_release(&mut server).await
 }

@@ -2,8 +2,8 @@
 
 use crate::clock;
 use crate::delay::Delays;
-use crate::driver::Driver;
 use crate::driver::registry::Language;
+use crate::driver::{Driver, Variables};
 use crate::failure::{Check, fail};
 use crate::limits::PING_PERIOD;
 use std::convert::Infallible;
@@ -21,8 +21,8 @@ pub(super) struct Drivers {
 }
 
 impl Drivers {
-    pub(super) fn start(language: &Language) -> std::io::Result<Self> {
-        let driver = Driver::start(&language.run, &language.directory)?;
+    pub(super) fn start(language: &Language, variables: Variables) -> std::io::Result<Self> {
+        let driver = Driver::start_with(&language.run, &language.directory, variables)?;
         let current = Mutex::new(Arc::new(driver));
         Ok(Self {
             language: language.clone(),
@@ -35,7 +35,7 @@ impl Drivers {
     pub(super) fn get(&self) -> std::io::Result<Arc<Driver>> {
         let mut current = self.current.lock().unwrap_or_else(PoisonError::into_inner);
         if current.has_ended() {
-            let new = Arc::new(Driver::start(&self.language.run, &self.language.directory)?);
+            let new = Arc::new(current.another()?);
             let old = std::mem::replace(&mut *current, new);
             self.dead.lock().unwrap_or_else(PoisonError::into_inner).push(old);
         }
