@@ -1,31 +1,63 @@
 // Tests of long holds that the conformance tests cannot make from outside the process.
 
 import assert from "node:assert/strict";
-import { test } from "node:test";
+import { test, type TestContext } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
-import { InvalidInputError, LeaseEndedError } from "../src/index.js";
-import { connect, friendly, serve } from "./support/broker.js";
-import { until } from "./support/server.js";
+import { wallClock } from "../src/clock.js";
+import { InvalidInputError, LeaseEndedError, type Ticket } from "../src/index.js";
+import { connect, friendly, serve, TIMES } from "./support/broker.js";
+import { until, type Received } from "./support/server.js";
 
-test("a renewal that is confirmed while the event loop is blocked does not revive the hold", async () => {
+const LEASE_MS = 6_000;
+/** The wall clock has whole milliseconds, so a suspension can't be measured exactly. */
+const CLOCK_ERROR_MS = 50;
+
+/**
+ * Takes a long hold, and simulates a suspension of the machine between a later renewal and its confirmation. Resolves
+ * once the client has read that confirmation. The renewal began before `suspendedAt`.
+ */
+async function suspendDuringRenewal(
+  context: TestContext,
+  lengthMs: (ticket: Ticket) => number,
+): Promise<{ ticket: Ticket; suspendedAt: number; previousEnd: number }> {
   const answer = friendly();
+  const renewal = Promise.withResolvers<Received>();
+  let renewalCount = 0;
   const server = await serve({
-    onRequest: (request) => {
-      answer(request);
-      const renewals = server.requests.filter(({ op }) => op === "G");
-      // Until the lease has ended, but not the one that this renewal would begin.
-      if (request === renewals[1]) Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 1_400);
-    },
+    onRequest: (request) => (request.op === "G" && ++renewalCount === 2 ? renewal.resolve(request) : answer(request)),
   });
-  const work = connect(server.address).withLock("a", { wait: 0, lease: 2, holdMax: 60 }, async (ticket) => {
-    await until(() => server.requests.filter(({ op }) => op === "G").length === 2, "the second renewal");
-    await sleep(50);
-    assert.equal(ticket.remainingMs, 0);
-    assert.ok(ticket.signal.aborted);
-  });
-  await assert.rejects(work, LeaseEndedError);
+  const broker = connect(server.address);
+  const ticket = await broker.acquire("a", { wait: 5, lease: LEASE_MS / 1000, holdMax: 60 });
+  const request = await renewal.promise;
+
+  const suspendedAt = performance.now();
+  const previousEnd = ticket.validBefore;
+  const aheadMs = lengthMs(ticket);
+  context.mock.method(wallClock, "now", () => Date.now() + aheadMs);
+
+  answer(request);
+  // A connection's answers arrive in order, so this grant follows the confirmation.
+  await (await broker.acquire("b", TIMES)).release();
+  return { ticket, suspendedAt, previousEnd };
+}
+
+test("a renewal that is confirmed after the lease has ended does not revive the hold", async (context) => {
+  // This ends the current lease, but not the one that the renewal would begin.
+  const { ticket } = await suspendDuringRenewal(context, ({ remainingMs }) => remainingMs + CLOCK_ERROR_MS);
+
+  assert.equal(ticket.remainingMs, 0);
+  assert.ok(ticket.signal.aborted);
+});
+
+test("a suspension during a renewal shortens the renewed lease", async (context) => {
+  const suspensionMs = 1_000;
+  const { ticket, suspendedAt, previousEnd } = await suspendDuringRenewal(context, () => suspensionMs);
+
+  assert.ok(ticket.validBefore > previousEnd, "the renewal was ignored");
+  const renewedMs = ticket.validBefore - suspendedAt;
+  assert.ok(renewedMs < LEASE_MS - suspensionMs + CLOCK_ERROR_MS, `${renewedMs} ms`);
 });
 
 test("the renewals do not keep a forgotten ticket", async () => {
