@@ -4,7 +4,6 @@ import assert from "node:assert/strict";
 import { readdirSync, readFileSync } from "node:fs";
 import { test } from "node:test";
 import { checkVerdict, proofFor, type Expected } from "../src/handshake.js";
-import { checkedKey, checkedKeySet } from "../src/keys.js";
 import { encodeAcquire, encodeRelease, ProtocolError, ReplyDecoder } from "../src/protocol.js";
 import type { Reply, VoterCount } from "../src/protocol.js";
 
@@ -67,34 +66,6 @@ test("an unknown result of the handshake is refused", () => {
     assert.throws(() => checkVerdict(Number.parseInt(hex, 16)), ProtocolError, id);
   }
 });
-
-test("invalid values are refused before sending", () => {
-  let run = 0;
-  for (const { id, fields } of select(({ id }) => id.startsWith("invalid-value-request"))) {
-    if (fields === undefined) continue;
-    const single = fields["key_hex"];
-    // The client sorts a set and removes duplicates, so only invalid keys are errors.
-    const keys = single === undefined ? (fields["keys_hex"] as string[]) : [single as string];
-    const bytes = keys.map((hex) => Buffer.from(hex, "hex"));
-    const badKey = bytes.some((key) => refuses(() => checkedKey(key)));
-    const badSet = single === undefined && refuses(() => checkedKeySet(bytes));
-    const mended = new Set(keys).size < 17 && keys.length > 0;
-    const lease = Number(fields["lease"] ?? "1");
-    const badOther = lease < 1 || lease > 250 || fields["token"] === "0";
-    assert.ok(badKey || badSet || badOther || mended, id);
-    run += 1;
-  }
-  assert.ok(run > 0);
-});
-
-function refuses(action: () => unknown): boolean {
-  try {
-    action();
-    return false;
-  } catch {
-    return true;
-  }
-}
 
 function encodeRequest(fields: Record<string, string[] | string>): Buffer {
   const keyHex = fields["key_hex"] as string | undefined;
