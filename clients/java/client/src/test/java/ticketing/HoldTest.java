@@ -10,11 +10,15 @@ import static ticketing.ScriptedServer.until;
 import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.Future;
 import java.util.concurrent.atomic.AtomicLong;
+import java.util.function.Consumer;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.parallel.Execution;
 import org.junit.jupiter.api.parallel.ExecutionMode;
+import ticketing.ScriptedServer.Received;
+import ticketing.internal.Renewals;
 
 /** What the conformance tests cannot see of long holds: suspensions and the garbage collector. */
 @Execution(ExecutionMode.CONCURRENT)
@@ -24,6 +28,7 @@ class HoldTest {
     private static final AcquireOptions HOLD = PLAIN.withHoldMax(Duration.ofSeconds(60));
 
     private final AtomicLong sleptMillis = new AtomicLong();
+    private final WallClock clock = new WallClock(() -> System.currentTimeMillis() + sleptMillis.get());
 
     @Test
     void theBoundIsWholeSecondsFromTheLeaseToThirtyDays() {
@@ -85,9 +90,57 @@ class HoldTest {
         assertTrue(grant.left() < -500_000_000L);
     }
 
+    @Test
+    void aSuspensionDuringARenewalShortensTheLeaseAndTheBound() throws Exception {
+        AcquireOptions hold =
+                AcquireOptions.of(Duration.ofSeconds(5), Duration.ofSeconds(200)).withHoldMax(Duration.ofSeconds(400));
+        Consumer<Received> suspending = request -> {
+            if (request.op() == 'G') {
+                sleptMillis.set(100_000);
+            }
+            friendly().accept(request);
+        };
+
+        try (ScriptedServer server = ScriptedServer.single(suspending);
+                Broker broker = new Broker(BrokerOptions.single(server.address()), clock);
+                Ticket ticket = broker.acquire("k", hold)) {
+            assertEquals(100e9, ticket.remaining().toNanos(), 20e9, "the first renewal");
+            assertEquals(150e9, nanosLeftAfterRenewal(server, ticket, 50_000), 20e9, "a later renewal");
+
+            sleptMillis.addAndGet(100_000);
+            assertEquals(150e9, nanosLeftAfterRenewal(server, ticket, 0), 20e9, "the bound");
+        }
+    }
+
+    @Test
+    void aLateAnswerDoesNotReviveAHoldThatASuspensionHasEnded() throws Exception {
+        try (ScriptedServer server = ScriptedServer.single(friendly());
+                Broker broker = new Broker(BrokerOptions.single(server.address()), clock)) {
+            Ticket ticket = broker.acquire("k", HOLD);
+            sleptMillis.set(20_000);
+
+            // The second suspension outlasts the current lease, but not the one that this renewal would begin.
+            assertEquals(0, nanosLeftAfterRenewal(server, ticket, 15_000));
+            assertThrows(TicketingException.LeaseEnded.class, ticket::close);
+        }
+    }
+
+    /** Renews the hold, and suspends the machine for this long before the server's answer arrives. */
+    private long nanosLeftAfterRenewal(ScriptedServer server, Ticket ticket, long suspensionMillis) throws Exception {
+        CompletableFuture<Received> renewal = new CompletableFuture<>();
+        server.script(renewal::complete);
+        Future<Boolean> call = Crowd.join(() -> Renewals.renewNow(ticket));
+        Received request = renewal.get();
+
+        sleptMillis.addAndGet(suspensionMillis);
+        server.script(friendly());
+        friendly().accept(request);
+        call.get();
+        return ticket.remaining().toNanos();
+    }
+
     /** A hold whose first renewal was confirmed after the lease of its grant. */
     private LongGrant confirmed() {
-        WallClock clock = new WallClock(() -> System.currentTimeMillis() + sleptMillis.get());
         long now = System.nanoTime();
         LongGrant grant = new LongGrant(new Grant(List.of(), 1, now, now, clock, clock.lead(now)), HOLD);
         assertTrue(grant.renewed(grant.now()));
