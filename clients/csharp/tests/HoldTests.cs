@@ -16,9 +16,14 @@ namespace Ticketing.Tests
         private static readonly AcquireOptions Short =
             new AcquireOptions(TimeSpan.FromSeconds(5), TimeSpan.FromSeconds(4)).WithHoldMax(TimeSpan.FromSeconds(600));
 
+        private static readonly TimeSpan Patience = TimeSpan.FromSeconds(10);
+
         private ScriptedServer server = null!;
         private volatile int sleptSeconds;
         private int renewalCount;
+
+        /// <summary>Runs on the server before it answers a renewal, and gets that renewal's number, counted from 1.</summary>
+        private volatile Action<int> beforeAnswer = _ => { };
 
         [Test]
         public void ABoundWithAFractionOfASecondIsRefused() =>
@@ -53,6 +58,43 @@ namespace Ticketing.Tests
         }
 
         [Test]
+        public async Task ALateAnswerDoesNotReviveAHoldThatASuspensionHasEnded()
+        {
+            Ticket ticket = await Start("G").AcquireAsync("k", Short);
+            var asleep = new TaskCompletionSource<TimeSpan>(TaskCreationOptions.RunContinuationsAsynchronously);
+            beforeAnswer = _ =>
+            {
+                sleptSeconds = 5;
+                asleep.TrySetResult(ticket.Remaining);
+                sleptSeconds = 0;
+            };
+
+            Assert.That(await asleep.Task.WaitAsync(Patience), Is.EqualTo(TimeSpan.Zero));
+            await Task.Delay(TimeSpan.FromSeconds(2));
+            Assert.That((ticket.Remaining, renewalCount), Is.EqualTo((TimeSpan.Zero, 2)));
+            ticket.Abandon();
+        }
+
+        [Test]
+        public async Task ASuspensionDuringARenewalShortensTheRenewedLease()
+        {
+            Ticket ticket = await Start("G").AcquireAsync("k", Short);
+            var atNextRenewal = new TaskCompletionSource<TimeSpan>(TaskCreationOptions.RunContinuationsAsynchronously);
+            beforeAnswer = number =>
+            {
+                sleptSeconds = 1;
+                if (number == 3)
+                {
+                    atNextRenewal.SetResult(ticket.Remaining);
+                }
+            };
+
+            // Of the lease of 4 s, a third has passed since the second renewal began, and the suspension has taken 1 s.
+            Assert.That((await atNextRenewal.Task.WaitAsync(Patience)).TotalSeconds, Is.LessThan(1.7));
+            ticket.Abandon();
+        }
+
+        [Test]
         [NonParallelizable]
         public async Task ACollectedTicketEndsItsHold()
         {
@@ -82,7 +124,14 @@ namespace Ticketing.Tests
                     return;
                 }
 
-                char op = request.Op == 'G' ? answers[Math.Min(Interlocked.Increment(ref renewalCount), answers.Length) - 1] : 'R';
+                char op = 'R';
+                if (request.Op == 'G')
+                {
+                    int number = Interlocked.Increment(ref renewalCount);
+                    beforeAnswer(number);
+                    op = answers[Math.Min(number, answers.Length) - 1];
+                }
+
                 request.Peer.Reply(op, request.RequestId, op == 'E' ? new byte[] { 1 } : Array.Empty<byte>());
             });
             return Connect(new BrokerOptions(server.Address)

@@ -1,6 +1,7 @@
 using System;
 using System.Collections.Generic;
 using System.Diagnostics;
+using System.Linq;
 using System.Threading;
 using System.Threading.Tasks;
 using NUnit.Framework;
@@ -42,6 +43,26 @@ namespace Ticketing.Tests
             Broker broker = Connect(new BrokerOptions(Serve(ScriptedServer.GrantAll()).Address) { Listener = listener });
             await using Ticket ticket = await broker.AcquireAsync("k", Times);
             Assert.That(listener.IsDone);
+        }
+
+        [Test]
+        [NonParallelizable]
+        public async Task ANewCallDoesNotOvertakeOneThatTheLoopHasYetToSend()
+        {
+            ScriptedServer server = Keep(new ScriptedServer(ScriptedServer.GrantAll()));
+            Broker broker = Connect(server.Address);
+            Task first = broker.WithLockAsync("first", Times, _ => Task.CompletedTask);
+
+            // The loop sends the calls that have waited for a connection, while a new call may be sent by its own thread.
+            var resume = new TaskCompletionSource();
+            Loop.Shared.Post(_ => resume.Task.Wait(Patience), null);
+            server.Start();
+            await ScriptedServer.Until(() => broker.ReadyAsync(Patience).IsCompleted, "the connection");
+            Task second = broker.WithLockAsync("second", Times, _ => Task.CompletedTask);
+            resume.SetResult();
+
+            await Task.WhenAll(first, second);
+            Assert.That(server.Requests.Where(request => request.Op == 'A').Select(request => request.Key), Is.EqualTo(new[] { "first", "second" }));
         }
 
         [Test]
