@@ -94,6 +94,25 @@ static void a_suspension_counts_towards_the_bound(void **state) {
     free_and_end(&pair, ticket);
 }
 
+static void a_suspension_during_a_renewal_shortens_the_renewed_lease(void **state) {
+    (void)state;
+    pair pair = connect_pair();
+    call call;
+
+    received renewal = start_hold(&pair, BOUND_SECONDS, &call);
+    suspend(MS(4500));
+    reply_to(&pair, &renewal, 'G');
+    assert_int_equal(outcome_of(&call), TICKETING_OK);
+    await_left(call.ticket, 25500);
+
+    renewal = skip_to_renewal(&pair);
+    suspend(MS(4500 + 7000));
+    reply_to(&pair, &renewal, 'G');
+    await_left(call.ticket, 23000);
+
+    free_and_end(&pair, call.ticket);
+}
+
 static void a_lost_hold_is_reported(void **state) {
     (void)state;
     pair pair = connect_pair();
@@ -144,6 +163,7 @@ int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_teardown(renewals_outlast_a_refusal_and_end_at_the_bound, reset_clocks),
         cmocka_unit_test_teardown(a_suspension_counts_towards_the_bound, reset_clocks),
+        cmocka_unit_test_teardown(a_suspension_during_a_renewal_shortens_the_renewed_lease, reset_clocks),
         cmocka_unit_test_teardown(a_lost_hold_is_reported, reset_clocks),
         cmocka_unit_test_teardown(a_late_answer_revives_nothing, reset_clocks),
         cmocka_unit_test_teardown(releasing_and_closing_do_not_wait_for_a_renewal, reset_clocks),

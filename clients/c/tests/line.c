@@ -1,4 +1,4 @@
-/* Tests of what takes time: releases that go on, suspensions, and the limits of blocking calls. */
+/* Tests of what takes time: releases that go on, suspensions, calls that wait, and the limits of blocking calls. */
 #include <signal.h>
 #include <string.h>
 #include <sys/syscall.h>
@@ -96,6 +96,56 @@ static void blocking_calls_end_while_a_callback_holds_up_the_thread(void **state
     ticketing_ticket_free(ticket);
 }
 
+/* Three acquires, each with a key of its own. */
+typedef struct queue {
+    ticketing_broker *broker;
+    call calls[3];
+} queue;
+
+static const char QUEUE_KEYS[] = "abc";
+
+static void queue_call_ended(void *context, ticketing_status status, ticketing_ticket *ticket) {
+    (void)ticket;
+    release_ended(context, status);
+}
+
+static void join_queue(queue *queue, size_t index) {
+    const ticketing_key key = {&QUEUE_KEYS[index], 1};
+    call *call = &queue->calls[index];
+    sem_init(&call->ended, 0, 0);
+    assert_int_equal(ticketing_acquire_start(queue->broker, &key, 1, &TIMES, queue_call_ended, call, NULL),
+                     TICKETING_OK);
+}
+
+/* The listener is the first code of the program to run once the connection is usable. */
+static void join_queue_when_connected(void *context, const ticketing_event *event) {
+    if (event->kind == TICKETING_EVENT_CONNECTED) {
+        join_queue(context, 2);
+    }
+}
+
+static void a_new_call_stays_behind_calls_that_waited_for_a_connection(void **state) {
+    (void)state;
+    queue queue;
+    ticketing_options *options;
+    int listener = listen_on_loopback("127.0.0.1", &options);
+    ticketing_options_set_listener(options, join_queue_when_connected, &queue);
+    assert_int_equal(ticketing_broker_new(options, &queue.broker), TICKETING_OK);
+    ticketing_options_free(options);
+
+    join_queue(&queue, 0);
+    join_queue(&queue, 1);
+    pair pair = {queue.broker, listener, {{.fd = accept_peer(listener, 0), .events = POLLIN}, {.fd = -1}}};
+
+    for (size_t index = 0; QUEUE_KEYS[index] != 0; index++) {
+        received acquire = next_request(&pair);
+        assert_int_equal(acquire.key[0], QUEUE_KEYS[index]);
+        reply_to(&pair, &acquire, 'B');
+        assert_int_equal(outcome_of(&queue.calls[index]), TICKETING_ERROR_BUSY);
+    }
+    end(&pair);
+}
+
 #ifdef __linux__
 static void a_fork_without_handlers_is_recognised(void **state) {
     (void)state;
@@ -120,6 +170,7 @@ int main(void) {
         cmocka_unit_test_teardown(an_unconfirmed_release_goes_on, reset_clocks),
         cmocka_unit_test_teardown(a_suspension_shortens_the_lease_for_good, reset_clocks),
         cmocka_unit_test_teardown(blocking_calls_end_while_a_callback_holds_up_the_thread, reset_clocks),
+        cmocka_unit_test(a_new_call_stays_behind_calls_that_waited_for_a_connection),
 #ifdef __linux__
         cmocka_unit_test(a_fork_without_handlers_is_recognised),
 #endif
