@@ -10,7 +10,7 @@ import ticketing
 from scripted import QuickBroker, serve
 from support import PATIENCE, Acquire, World
 from ticketing._config.settings import check_terms
-from ticketing._core.lease import Grant
+from ticketing._core.renewal import Hold
 
 
 def answer(world: World, op: str, value: int = 0) -> None:
@@ -27,10 +27,10 @@ def granted(world: World, hold_max: int = 100) -> Acquire:
     return call
 
 
-def held(world: World, hold_max: int = 100) -> Grant:
+def held(world: World, hold_max: int = 100) -> Hold:
     call = granted(world, hold_max)
     answer(world, "G")
-    assert call.grant is not None
+    assert isinstance(call.grant, Hold)
     return call.grant
 
 
@@ -83,24 +83,40 @@ def test_a_later_refusal_is_tried_again_at_another_node() -> None:
     assert hold.valid_before() == 1040
 
 
-def test_a_lost_hold_ends_at_once() -> None:
+@pytest.mark.parametrize("sender", ["engine", "renewal thread"])
+@pytest.mark.parametrize(
+    ("op", "paused", "suspended", "end"),
+    [
+        pytest.param("G", 1, 0, 1040, id="confirmed"),
+        pytest.param("N", 0, 0, 1010, id="lost"),
+        pytest.param("E", 0, 0, 1030, id="refused"),
+        pytest.param("G", 0, 5, 1035, id="confirmed after a short suspension"),
+        pytest.param("G", 0, 25, 1005, id="confirmed after a suspension has ended the hold"),
+        pytest.param("G", 21, 0, 1030, id="confirmed after a pause has ended the hold"),
+    ],
+)
+def test_the_end_of_a_hold_after_a_renewal(
+    sender: str, op: str, paused: int, suspended: int, end: int
+) -> None:
     world = World().up()
     hold = held(world)
-    world.pass_time(10)
-    answer(world, "N")
-    assert hold.valid_before() == 1010
-    assert_stopped(world)
+    if sender == "engine":
+        sending = world
+        world.pass_time(10)
+    else:
+        world.now += 10
+        sending = World(now=world.now).up()
+        sending.engine.renew_in_thread(hold, sending.now)
+    connection, request = sending.one()
 
+    # Don't read the end before the reply, because a hold remembers an end that has passed.
+    sending.now = world.now = world.now + paused
+    world.lead += suspended
+    sending.reply(connection, op, request.request_id, 1)
 
-def test_a_confirmation_after_a_pause_revives_nothing() -> None:
-    world = World().up()
-    hold = held(world)
-    world.pass_time(10)
-    connection, request = world.one()
-    world.now += 21
-    world.reply(connection, "G", request.request_id)
-    assert hold.valid_before() == 1030
-    assert_stopped(world)
+    assert hold.valid_before() == end
+    if end <= world.now:
+        assert_stopped(world)
 
 
 def test_a_suspension_counts_for_the_lease_and_the_bound() -> None:

@@ -36,8 +36,9 @@ def test_calls_that_wait_for_a_connection_go_in_the_order_in_which_they_began() 
     world.pass_time(0.005)
     world.acquire("second")  # The first call still pauses.
     world.pass_time(0.1)
-    world.up()
-    assert [request.keys for _, request in world.sent()] == [(b"first",), (b"second",)]
+    world.up(world.connections[0])
+    world.acquire("new")
+    assert [request.keys for _, request in world.sent()] == [(b"first",), (b"second",), (b"new",)]
 
 
 def test_a_request_that_is_sent_again_has_a_hint_with_its_place() -> None:
