@@ -88,14 +88,31 @@ class HoldTest < Minitest::Test
     assert_equal [1010], ends
   end
 
-  def test_a_confirmation_after_a_pause_revives_nothing
+  # Returns the end of a hold whose renewal is confirmed after these seconds of pause and suspension.
+  def end_after_renewal(paused: 0, suspended: 0)
     hold = held
     @world.pass(10)
     connection, request = @world.one
-    @world.now += 21
+
+    # Don't read the end before the reply, because a hold remembers an end that has passed.
+    @world.now += paused
+    @world.lead += suspended
     @world.reply(connection, "G", request.request_id)
-    assert_equal 1030, hold.valid_before
+    hold.valid_before
+  end
+
+  def test_a_confirmation_after_a_pause_revives_nothing
+    assert_equal 1030, end_after_renewal(paused: 21)
     assert_stopped
+  end
+
+  def test_a_confirmation_after_a_suspension_revives_nothing
+    assert_equal 1005, end_after_renewal(suspended: 25)
+    assert_stopped
+  end
+
+  def test_a_pause_and_a_suspension_during_a_renewal_use_up_the_new_lease
+    assert_equal 1035, end_after_renewal(paused: 1, suspended: 5)
   end
 
   def test_a_suspension_counts_for_the_lease_and_the_bound

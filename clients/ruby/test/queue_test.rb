@@ -39,7 +39,8 @@ class QueueTest < Minitest::Test
     world.pass(0.005)
     world.acquire("second") # The first call still pauses.
     world.pass(0.1)
-    assert_equal(%w[first second], world.up.sent.flat_map { |_, sent| sent.keys })
+    world.up(world.connections[0]).acquire("new")
+    assert_equal(%w[first second new], world.sent.flat_map { |_, sent| sent.keys })
   end
 
   def test_a_request_that_is_sent_again_has_a_hint_with_its_place

@@ -31,22 +31,29 @@ class TlsTest < Minitest::Test
     accepts(:TLS1_3, OWN.ca)
   end
 
-  def test_a_context_without_set_params_verifies_names
-    own = lambda do
-      context = OpenSSL::SSL::SSLContext.new
-      context.ca_file = OWN.ca
-      context.verify_mode = OpenSSL::SSL::VERIFY_PEER
-      context
+  def own_context(verify_hostname)
+    context = OpenSSL::SSL::SSLContext.new
+    context.ca_file = OWN.ca
+    context.verify_mode = OpenSSL::SSL::VERIFY_PEER
+    context.verify_hostname = verify_hostname
+    context
+  end
+
+  # OpenSSL's verify_hostname only checks the name that is sent with SNI, which is never an IP address.
+  def test_a_programs_own_context_verifies_names_and_addresses
+    [true, false].each do |verify_hostname|
+      accepts(:TLS1_3, own_context(verify_hostname))
+      %w[elsewhere.example 127.0.0.2 ::2].each do |name|
+        refuses(/hostname.*as server_name/i, tls: own_context(verify_hostname), server_name: name)
+      end
     end
-    accepts(:TLS1_3, own.call)
-    refuses(/hostname.*as server_name/i, tls: own.call, server_name: "elsewhere.example")
   end
 
   # Waits until a handshake has failed, and returns the message.
   def tls_failure(broker)
     Timeout.timeout(Server::TIMEOUT) do
       loop do
-        message = assert_raises(NotConnectedError) { broker.ready(1) }.message
+        message = assert_raises(NotConnectedError) { broker.ready(0.1) }.message
         break message if message.include?("certificate")
       end
     end
