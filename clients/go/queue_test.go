@@ -57,3 +57,22 @@ func TestWaitQueueIsOrderedByBeginning(t *testing.T) {
 		t.Fatal("the queue is not empty")
 	}
 }
+
+func TestNewCallDoesNotOvertakeAQueuedOne(t *testing.T) {
+	_, broker, peers := pair(t)
+	requests := arrivals(peers[:]...)
+	waiting := &broker.router.waiting
+
+	// This waiter stands for a call whose goroutine hasn't run since a connection became usable.
+	earlier := waiting.join(time.Now())
+	acquire(background, broker, "new", terms10)
+	eventually(t, "the new call is queued or sent", func() bool { return waiting.length.Load() == 2 || len(requests) > 0 })
+	if len(requests) > 0 {
+		t.Fatal("the new call was sent first")
+	}
+
+	waiting.leave(earlier)
+	if request := next(t, requests); request.Keys[0] != "new" {
+		t.Errorf("sent %+v, want the new call", request.Request)
+	}
+}

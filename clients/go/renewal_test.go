@@ -25,6 +25,16 @@ func longHold(t *testing.T, terms AcquireOptions, options ...Option) (*Ticket, <
 	return result.ticket, requests
 }
 
+// holdSince returns a long hold with a lease of a minute, which sends no renewals.
+func holdSince(start time.Time, broker *Broker) *hold {
+	return &hold{
+		broker: broker,
+		active: background,
+		lease:  lease{from: start, length: time.Minute},
+		bound:  lease{from: start, length: time.Hour},
+	}
+}
+
 func TestContextOfALongHoldHasNoDeadlineAndEndsWithItsLoss(t *testing.T) {
 	ticket, requests := longHold(t, AcquireOptions{Lease: 3 * time.Second, HoldMax: time.Hour})
 	work, cancel := ticket.Context(background)
@@ -52,6 +62,27 @@ func TestRenewalDoesNotReviveAHoldThatASuspensionEnded(t *testing.T) {
 	ahead.Store(0)
 	if ticket.hold.confirm(time.Now(), nil) || ticket.hold.needsRenewal() || ticket.Remaining() > 0 {
 		t.Error("the hold goes on")
+	}
+}
+
+func TestSuspensionDuringARenewalCounts(t *testing.T) {
+	for name, c := range map[string]struct{ began, suspended, end time.Duration }{
+		"it shortens the new lease": {began: 20 * time.Second, suspended: 10 * time.Second, end: 70 * time.Second},
+		"it has ended the hold":     {began: 20 * time.Second, suspended: 40 * time.Second, end: 20 * time.Second},
+	} {
+		t.Run(name, func(t *testing.T) {
+			var ahead atomic.Int64
+			start := time.Now().Add(-30 * time.Second)
+			h := holdSince(start, open(t, listen(t), withWallClockAhead(&ahead)))
+
+			// Don't read the end before the confirmation, because a lease remembers a suspension that it has seen.
+			ahead.Store(int64(c.suspended))
+			h.confirm(start.Add(c.began), nil)
+
+			if end, _ := h.read(); end.Sub(start).Round(time.Second) != c.end {
+				t.Errorf("the hold ends after %v, want %v", end.Sub(start), c.end)
+			}
+		})
 	}
 }
 
