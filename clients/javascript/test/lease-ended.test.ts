@@ -14,9 +14,9 @@ import { startServer } from "./support/real-server.js";
 const ENDED = "ended before the work did, so another client may have held the key";
 const HOLD = { wait: 5, lease: 2, holdMax: 600 };
 const LONGER_THAN_LEASE_MS = 2_500;
-const LOST = `the long hold ${ENDED}; a renewal failed or an operator freed it, so look for the key in the server's log`;
+const LOST = `the long hold ${ENDED} "k"; a renewal failed or an operator freed it, so look for the key in the server's log`;
 const BLOCKED = new RegExp(
-  `^the long hold ${ENDED}; the event loop was blocked for (2\\.[5-9]|[3-9](\\.\\d)?) s, which stops renewals, ` +
+  `^the long hold ${ENDED} "(a|b|job)"; the event loop was blocked for (2\\.[5-9]|[3-9](\\.\\d)?) s, which stops renewals, ` +
     "so ask for a lease that covers blocking work$",
 );
 
@@ -34,7 +34,7 @@ test("a plain lease is named with its length, even if the event loop was blocked
   const broker = (await startServer(context)).connect();
   await assert.rejects(broker.withLock("k", { wait: 5, lease: 2 }, block), {
     code: "LeaseEnded",
-    message: `the lease of 2 s ${ENDED}; ask for a longer lease`,
+    message: `the lease of 2 s ${ENDED} "k"; ask for a longer lease`,
     stack: /^LeaseEndedError: the lease of 2 s/,
   });
 });
@@ -42,7 +42,7 @@ test("a plain lease is named with its length, even if the event loop was blocked
 test("a long hold that reaches its maximum names holdMax", async (context) => {
   const broker = (await startServer(context)).connect();
   await assert.rejects(broker.withLock("k", { ...HOLD, holdMax: 3 }, outlast), {
-    message: `the long hold of 3 s ${ENDED}; raise holdMax`,
+    message: `the long hold of 3 s ${ENDED} "k"; raise holdMax`,
   });
 });
 

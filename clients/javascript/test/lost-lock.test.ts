@@ -127,7 +127,19 @@ test("withLock's warning arrives before its caller continues, with the key escap
   assert.match(warning.message, /^the lock on "a\\u001b" \(fencing token 7\) ended before the work did.*an operator freed it/);
 });
 
-test("await using throws after an overrun, unless the program can know of the loss", async (t) => {
+const ENDED = "ended before the work did, so another client may have held the key";
+const OVERRUN_WARNING = `the lock on "k" (fencing token 7) ${ENDED}; ask for a longer lease`;
+
+test("the signal's reason names the keys of a set, escaped", async () => {
+  const ticket = await (await forgetful()).acquireSet(["b\u202e", "a"], TIMES);
+  skippedMs += LEASE_MS;
+
+  assert.throws(() => ticket.signal.throwIfAborted(), {
+    message: `the lease of 30 s ${ENDED}s "a", "b\\u202e"; ask for a longer lease`,
+  });
+});
+
+test("await using throws and warns after an overrun, unless the program has released the ticket", async (t) => {
   const warnings = recordWarnings(t);
   const broker = await forgetful();
   const overrun = async (before: (ticket: Ticket) => unknown, after: (ticket: Ticket) => unknown): Promise<void> => {
@@ -142,11 +154,24 @@ test("await using throws after an overrun, unless the program can know of the lo
 
   await overrun(release, ignore);
   await overrun(ignore, release);
+  await overrun(watch, (ticket) => watch(ticket) && ticket.abandon());
   assert.deepEqual(await warnings(), []);
-  await overrun(ignore, watch);
-  assert.match((await warnings()).join("\n"), /^the lock on "k" .* ended before the work did.*$/);
-  // The signal has had no chance to abort, as after work that blocks the event loop.
-  await assert.rejects(overrun(watch, ignore), LeaseEndedError);
+
+  for (const [before, after] of [
+    [ignore, ignore],
+    [watch, ignore],
+    [ignore, watch],
+  ] as const) {
+    await assert.rejects(overrun(before, after), LeaseEndedError);
+    assert.deepEqual((await warnings()).splice(0), [OVERRUN_WARNING]);
+  }
+
+  await assert.rejects(
+    overrun(ignore, ({ signal }) => signal.throwIfAborted()),
+    (thrown: SuppressedError) => thrown.error instanceof LeaseEndedError && thrown.suppressed instanceof LeaseEndedError,
+  );
+  assert.deepEqual(await warnings(), [OVERRUN_WARNING]);
+
   // The program's own release counts even if it fails.
   await overrun(
     () => broker.close(),
