@@ -159,5 +159,11 @@ final class Limits {
     /** Of so many places for pending calls, the adapters keep one free for their urgent calls. */
     static final int PENDING_COUNT_PER_URGENT_PLACE = 64;
 
+    /** The JDK's default for the number of spare threads that the common {@code ForkJoinPool} may start. */
+    static final int COMMON_POOL_SPARE_COUNT_DEFAULT = 256;
+
+    /** The fraction of the common pool's spare threads that blocked calls may use. */
+    static final double COMMON_POOL_SPARE_FRACTION = 0.75;
+
     private Limits() {}
 }

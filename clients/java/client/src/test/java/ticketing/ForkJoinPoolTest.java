@@ -44,6 +44,18 @@ class ForkJoinPoolTest {
     }
 
     @Test
+    void aProgramsOwnPoolGetsMoreSpareThreadsThanTheCommonPool() throws Exception {
+        try (ForkJoinPool pool = new ForkJoinPool(1);
+                ScriptedServer server = ScriptedServer.single(occupied());
+                Broker broker = Broker.connect(BrokerOptions.single(server.address()))) {
+            for (int task = 0; task < Limits.COMMON_POOL_SPARE_COUNT_DEFAULT; task++) {
+                CompletableFuture.runAsync(() -> broker.acquire("k", Crowd.TIMES), pool);
+            }
+            assertRunsAnotherTask(pool);
+        }
+    }
+
+    @Test
     void aWaitForAConnectionLetsOtherTasksRun() throws Exception {
         try (ForkJoinPool pool = new ForkJoinPool(1);
                 ServerSocket silent = ScriptedServer.socket(0);
