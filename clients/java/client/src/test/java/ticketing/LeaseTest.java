@@ -8,6 +8,7 @@ import static ticketing.ScriptedServer.friendly;
 
 import java.lang.ref.WeakReference;
 import java.time.Duration;
+import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicLong;
@@ -90,6 +91,17 @@ class LeaseTest {
         assertEquals(Duration.ZERO, ticket.remaining());
         assertThrows(TicketingException.LeaseEnded.class, ticket::close);
         broker.acquire("k", LONG).close();
+    }
+
+    @Test
+    void theErrorOfALostSetNamesItsKeys() {
+        Ticket ticket = broker.acquireSet(List.of("k", "tab\t"), LONG);
+        sleptMillis.set(201_000);
+
+        assertEquals(
+                "the lease of 200 s ended before the work did, so another client may have held the keys "
+                        + "\"k\", \"tab\\u0009\"; ask for a longer lease",
+                assertThrows(TicketingException.LeaseEnded.class, ticket::close).getMessage());
     }
 
     @Test

@@ -16,7 +16,7 @@ import java.util.concurrent.CompletableFuture
 import java.util.concurrent.atomic.AtomicInteger
 import kotlin.time.Duration.Companion.seconds
 
-/** What `withLock` does if its lock was lost. */
+/** What `withLock` and `close` do if the lock was lost. */
 @Timeout(60)
 class LostLockTest {
     private val key = "lost-under-with-lock"
@@ -85,6 +85,17 @@ class LostLockTest {
             val kept = assertThrows<ArithmeticException> { broker.withLock(key, times) { throw ArithmeticException() } }
             assertEquals(0, kept.suppressed.size)
         }
+    }
+
+    @Test
+    fun `closing a lost ticket twice logs once, and throws LeaseEnded despite a faulty log handler`() {
+        val count = warningCount("N") { broker ->
+            val ticket = broker.acquire(key, acquireOptions(wait = 5.seconds, lease = 3.seconds))
+            ticket.leaseEnd().join()
+
+            repeat(2) { assertThrows<LeaseEnded> { ticket.close() } }
+        }
+        assertEquals(1, count)
     }
 
     /** [answers] has the server's answers to the releases, of which the last one repeats. x closes the connection. */
