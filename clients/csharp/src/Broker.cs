@@ -131,9 +131,10 @@ namespace Ticketing
         /// Waiters are served in order of arrival, and acquires started by one thread arrive in order. The lock is not reentrant.
         /// </summary>
         /// <remarks>
-        /// Disposing the ticket with <c>await using</c> releases the lock, but only warns on standard error if the lock was lost.
-        /// To act on a lost lock, use <see cref="WithLockAsync"/>, or check <see cref="Ticket.LeaseEnd"/> before each step.
-        /// Check before the first step too, because the lease is running while your code waits for a thread.
+        /// Disposing the ticket with <c>await using</c> releases the lock, and throws <see cref="LeaseEndedException"/> if the
+        /// lock was lost. That replaces any exception of your own, so prefer <see cref="WithLockAsync"/>. Check
+        /// <see cref="Ticket.LeaseEnd"/> before each step, including the first, because the lease is running while your code waits
+        /// for a thread.
         /// <code>
         /// var times = new AcquireOptions(wait: TimeSpan.FromSeconds(5), lease: TimeSpan.FromSeconds(30));
         /// await using Ticket ticket = await broker.AcquireAsync("order-1234", times);

@@ -1,6 +1,8 @@
 using System;
 using System.Collections.Generic;
+using System.Linq;
 using System.Runtime.InteropServices;
+using System.Text;
 using System.Threading;
 using System.Threading.Tasks;
 
@@ -25,7 +27,10 @@ namespace Ticketing
             WithLockSetAsync(new[] { key }, options, work, cancellationToken);
 
         /// <inheritdoc cref="Broker.WithLockSetAsync"/>
-        /// <remarks>A ticket of your own class is only disposed, so only its <see cref="ITicket.LeaseEnd"/> can report a loss.</remarks>
+        /// <remarks>
+        /// A ticket of your own class reports a loss by cancelling its <see cref="ITicket.LeaseEnd"/>, or by throwing
+        /// <see cref="LeaseEndedException"/> when it is disposed. If the work throws too, you get the work's exception.
+        /// </remarks>
         async Task WithLockSetAsync(
             IEnumerable<string> keys, AcquireOptions options, Func<ITicket, Task> work, CancellationToken cancellationToken = default)
         {
@@ -37,22 +42,29 @@ namespace Ticketing
             }
 
             // A fake ticket may be expired on purpose, to test LeaseEnded, so its lease isn't checked before the work.
-            await using (ticket.ConfigureAwait(false))
+            // The ticket may wrap a real one, which must not be garbage-collected during the work. See Ticket.Hold.
+            GCHandle root = GCHandle.Alloc(ticket);
+            bool hasThrown = true;
+            try
             {
-                // The ticket may wrap a real one, which must not be garbage-collected during the work. See Ticket.Hold.
-                GCHandle root = GCHandle.Alloc(ticket);
-                try
-                {
-                    await work(ticket).ConfigureAwait(false);
-                }
-                finally
-                {
-                    root.Free();
-                }
+                await work(ticket).ConfigureAwait(false);
+                hasThrown = false;
 
                 if (ticket.LeaseEnd.IsCancellationRequested)
                 {
-                    throw new LeaseEndedException();
+                    throw new LeaseEndedException(keys.Distinct().Select(Encoding.UTF8.GetBytes).ToArray());
+                }
+            }
+            finally
+            {
+                root.Free();
+                try
+                {
+                    await ticket.DisposeAsync().ConfigureAwait(false);
+                }
+                catch (LeaseEndedException) when (hasThrown)
+                {
+                    // The work's own exception wins. A real ticket has already logged the loss.
                 }
             }
         }

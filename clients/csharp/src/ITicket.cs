@@ -34,7 +34,11 @@ namespace Ticketing
         /// <inheritdoc cref="Ticket.Abandon"/>
         void Abandon() => Releaser.IgnoreFailure(DisposeAsync().AsTask());
 
-        /// <summary>Calls <see cref="ReleaseAsync"/>, and does not report its failure.</summary>
+        /// <summary>Calls <see cref="ReleaseAsync"/>, and reports neither its failure nor a lost lock.</summary>
+        /// <remarks>
+        /// To have <c>await using</c> throw <see cref="LeaseEndedException"/> as it does for a <see cref="Ticket"/>, implement this
+        /// method. A wrapper should call the real ticket's <see cref="Ticket.DisposeAsync"/>.
+        /// </remarks>
         /// <returns>A task that completes when the release has ended.</returns>
         async ValueTask IAsyncDisposable.DisposeAsync()
         {

@@ -3,7 +3,7 @@ using System.Threading.Tasks;
 
 namespace Ticketing
 {
-    /// <summary>Warns that a lock was lost under a block, where throwing could replace the block's own exception.</summary>
+    /// <summary>Warns that a lock was lost under a block, in case no exception tells the program, or the program swallows it.</summary>
     internal static class LossWarning
     {
         /// <summary>

@@ -42,6 +42,24 @@ namespace Ticketing.Tests
             }));
         }
 
+        [Test]
+        public void TheWorksErrorWinsOverALossThatDisposingReports([Values] bool hasLeaseEnded)
+        {
+            IBroker broker = new FakeBroker(() => new LostTicket { LeaseEnd = new CancellationToken(hasLeaseEnded) });
+
+            Assert.ThrowsAsync<FormatException>(() => broker.WithLockAsync("order", Times, _ => throw new FormatException()));
+            Assert.ThrowsAsync<LeaseEndedException>(() => broker.WithLockAsync("order", Times, _ => Task.CompletedTask));
+        }
+
+        [Test]
+        public void LeaseEndedNamesTheKeysOfAFake()
+        {
+            IBroker broker = new FakeBroker(() => new FakeTicket { LeaseEnd = new CancellationToken(true) });
+
+            var error = Assert.ThrowsAsync<LeaseEndedException>(() => broker.WithLockSetAsync(["a", "b"], Times, _ => Task.CompletedTask));
+            Assert.That(error!.Message, Does.Contain("may have held the keys \"a\", \"b\"; "));
+        }
+
         private static async Task<ulong> Ship(IBroker broker)
         {
             ulong token = 0;
@@ -62,7 +80,12 @@ namespace Ticketing.Tests
                 Task.FromResult(grant());
         }
 
-        private sealed class FakeTicket : ITicket
+        private sealed class LostTicket : FakeTicket, IAsyncDisposable
+        {
+            public ValueTask DisposeAsync() => ValueTask.FromException(new LeaseEndedException());
+        }
+
+        private class FakeTicket : ITicket
         {
             public IReadOnlyList<string> Keys => new[] { "order" };
 

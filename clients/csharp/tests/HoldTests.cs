@@ -55,6 +55,7 @@ namespace Ticketing.Tests
             sleptSeconds = 0;
             await Task.Delay(TimeSpan.FromSeconds(2));
             Assert.That((ticket.Remaining, renewalCount), Is.EqualTo((TimeSpan.Zero, 1)));
+            ticket.Abandon();
         }
 
         [Test]

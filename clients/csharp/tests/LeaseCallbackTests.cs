@@ -23,6 +23,7 @@ namespace Ticketing.Tests
             await using Ticket ticket = await broker.AcquireAsync(Key, new AcquireOptions(TimeSpan.FromSeconds(5), Lease));
 
             await AssertSurvivesCallback(ticket.LeaseEnd);
+            ticket.Abandon();
         }
 
         [Test]

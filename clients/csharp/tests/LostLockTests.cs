@@ -22,6 +22,12 @@ namespace Ticketing.Tests
             string[] warnings = await Warnings("N", async broker =>
             {
                 await broker.WithLockAsync(Key, Times, ticket => ticket.ReleaseAsync());
+                await using Ticket released = await broker.AcquireAsync(Key, Short);
+                await using Ticket abandoned = await broker.AcquireAsync(Key, Short);
+                await ScriptedServer.Until(() => abandoned.Remaining == TimeSpan.Zero, "the end of the leases");
+                await released.ReleaseAsync();
+                abandoned.Abandon();
+
                 var locks = new TicketingLockProvider(broker, TimeSpan.FromSeconds(30), logError: _ => { });
                 await (await locks.CreateLock(Key).AcquireAsync()).DisposeAsync();
             });
@@ -31,7 +37,7 @@ namespace Ticketing.Tests
 
         [TestCase("R")]
         [TestCase("")]
-        public async Task DisposingWarnsOnceOfAnOverrunEvenIfTheReleaseSucceedsOrFails(string answers)
+        public async Task DisposingThrowsAndWarnsOnceOfAnOverrunEvenIfTheReleaseSucceedsOrFails(string answers)
         {
             string[] warnings = await Warnings(answers, async broker =>
             {
@@ -42,7 +48,11 @@ namespace Ticketing.Tests
                     await broker.CloseAsync();
                 }
 
-                await ticket.DisposeAsync();
+                Assert.That(
+                    Assert.ThrowsAsync<LeaseEndedException>(() => ticket.DisposeAsync().AsTask())!.Message,
+                    Is.EqualTo(
+                        "the lease of 2 s ended before the work did, "
+                        + $"so another client may have held the key \"{Key}\\u0009\"; ask for a longer lease"));
             });
 
             string expected = $"Ticketing: warning: the lock on \"{Key}\\u0009\" (fencing token 1) ended before the work did, "
@@ -57,7 +67,7 @@ namespace Ticketing.Tests
             {
                 using var writer = new FaultyWriter();
                 Console.SetError(writer);
-                Task block = EmptyBlock(broker);
+                Task block = Fails(ErrorCode.LeaseEnded, () => EmptyBlock(broker));
                 try
                 {
                     await ScriptedServer.Until(() => writer.IsCalled, "the warning");

@@ -69,6 +69,7 @@ namespace Ticketing.Tests
             Assert.That(isCancelled);
             Assert.That(later, Is.EqualTo(earlier));
             Assert.That(await callbackSawRead.Task);
+            ticket.Abandon();
         }
 
         [TestCase(false)]
