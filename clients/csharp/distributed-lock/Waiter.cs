@@ -62,7 +62,7 @@ namespace Ticketing.DistributedLock
                 Task<ITicket> Begin(TimeSpan time)
                 {
                     wait = time < WaitMax ? time : WaitMax;
-                    return broker.AcquireAsync(key, Options(wait), over.Token);
+                    return broker.AcquireAsync(key, Options(wait), over.Token).AsTask();
                 }
 
                 Task<ITicket> call = await turnstile.Pass(Begin, left, isBlocking, cancellationToken).ConfigureAwait(false);

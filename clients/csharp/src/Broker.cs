@@ -145,14 +145,17 @@ namespace Ticketing
         /// <param name="key">1–128 bytes of UTF-8 without space, LF and CR.</param>
         /// <param name="options">How long to wait for the lock, and how long its lease lasts.</param>
         /// <param name="cancellationToken">Cancels the call. Its request is withdrawn in the background.</param>
-        /// <returns>The ticket. Dispose it to release the lock.</returns>
+        /// <returns>
+        /// The ticket. Dispose it to release the lock. A task backs this <see cref="ValueTask{TResult}"/>, so it is safe to await
+        /// it twice or to block on it.
+        /// </returns>
         /// <exception cref="LockTimeoutException">The lock wasn't granted within the wait.</exception>
         /// <exception cref="TicketingException">
         /// The base class of the timeout and the other failures, such as <see cref="NotConnectedException"/>. Don't start the
         /// work after any of them.
         /// </exception>
         /// <exception cref="OperationCanceledException">The call was cancelled, and you don't hold the lock.</exception>
-        public Task<Ticket> AcquireAsync(string key, AcquireOptions options, CancellationToken cancellationToken = default) =>
+        public ValueTask<Ticket> AcquireAsync(string key, AcquireOptions options, CancellationToken cancellationToken = default) =>
             Start(new[] { Keys.Checked(key) }, options, cancellationToken);
 
         /// <summary>
@@ -162,14 +165,17 @@ namespace Ticketing
         /// <param name="keys">The keys. Order and duplicates do not matter.</param>
         /// <param name="options">How long to wait for the lock, and how long its lease lasts.</param>
         /// <param name="cancellationToken">Cancels the call. Its request is withdrawn in the background.</param>
-        /// <returns>The ticket. Dispose it to release the lock.</returns>
+        /// <returns>
+        /// The ticket. Dispose it to release the lock. A task backs this <see cref="ValueTask{TResult}"/>, so it is safe to await
+        /// it twice or to block on it.
+        /// </returns>
         /// <exception cref="LockTimeoutException">The lock wasn't granted within the wait.</exception>
         /// <exception cref="TicketingException">
         /// The base class of the timeout and the other failures, such as <see cref="NotConnectedException"/>. Don't start the
         /// work after any of them.
         /// </exception>
         /// <exception cref="OperationCanceledException">The call was cancelled, and you don't hold the lock.</exception>
-        public Task<Ticket> AcquireSetAsync(
+        public ValueTask<Ticket> AcquireSetAsync(
             IEnumerable<string> keys, AcquireOptions options, CancellationToken cancellationToken = default) =>
             Start(Keys.CheckedSet(keys), options, cancellationToken);
 
@@ -263,10 +269,11 @@ namespace Ticketing
         /// </summary>
         public void Dispose() => CloseAsync().GetAwaiter().GetResult();
 
-        Task<ITicket> IBroker.AcquireAsync(string key, AcquireOptions options, CancellationToken cancellationToken) =>
+        ValueTask<ITicket> IBroker.AcquireAsync(string key, AcquireOptions options, CancellationToken cancellationToken) =>
             Widened(AcquireAsync(key, options, cancellationToken));
 
-        Task<ITicket> IBroker.AcquireSetAsync(IEnumerable<string> keys, AcquireOptions options, CancellationToken cancellationToken) =>
+        ValueTask<ITicket> IBroker.AcquireSetAsync(
+            IEnumerable<string> keys, AcquireOptions options, CancellationToken cancellationToken) =>
             Widened(AcquireSetAsync(keys, options, cancellationToken));
 
         Task IBroker.WithLockAsync(string key, AcquireOptions options, Func<ITicket, Task> work, CancellationToken cancellationToken) =>
@@ -276,7 +283,8 @@ namespace Ticketing
             IEnumerable<string> keys, AcquireOptions options, Func<ITicket, Task> work, CancellationToken cancellationToken) =>
             WithLockSetAsync(keys, options, work, cancellationToken);
 
-        private static Task<ITicket> Widened(Task<Ticket> acquire) => Loop.Shared.Run<ITicket>(async () => await acquire);
+        private static ValueTask<ITicket> Widened(ValueTask<Ticket> acquire) =>
+            new ValueTask<ITicket>(Loop.Shared.Run<ITicket>(async () => await acquire));
 
         private static Broker Configured(BrokerOptions options, Action<BrokerOptions>? configure)
         {
@@ -284,13 +292,17 @@ namespace Ticketing
             return Connect(options);
         }
 
-        private Task<Ticket> Start(byte[][] keys, AcquireOptions options, CancellationToken cancellationToken)
+        /// <summary>
+        /// Starts an acquire. The result is a <see cref="ValueTask{TResult}"/> because a task is disposable and has
+        /// <c>WaitAsync</c>, so code that works without the lock or loses its ticket would compile.
+        /// </summary>
+        private ValueTask<Ticket> Start(byte[][] keys, AcquireOptions options, CancellationToken cancellationToken)
         {
             ArgumentNullException.ThrowIfNull(options);
 
             TimeSpan begin = Clock.Now;
             Task<Ticket> acquire = Loop.Shared.Run(() => Acquire(keys, options, cancellationToken));
-            return events?.Report(keys, begin, acquire) ?? acquire;
+            return new ValueTask<Ticket>(events?.Report(keys, begin, acquire) ?? acquire);
         }
 
         private async Task<Ticket> Acquire(byte[][] keys, AcquireOptions options, CancellationToken cancellationToken)

@@ -15,10 +15,11 @@ namespace Ticketing
     public interface IBroker : IAsyncDisposable
     {
         /// <inheritdoc cref="Broker.AcquireSetAsync"/>
-        Task<ITicket> AcquireSetAsync(IEnumerable<string> keys, AcquireOptions options, CancellationToken cancellationToken = default);
+        ValueTask<ITicket> AcquireSetAsync(
+            IEnumerable<string> keys, AcquireOptions options, CancellationToken cancellationToken = default);
 
         /// <inheritdoc cref="Broker.AcquireAsync"/>
-        Task<ITicket> AcquireAsync(string key, AcquireOptions options, CancellationToken cancellationToken = default) =>
+        ValueTask<ITicket> AcquireAsync(string key, AcquireOptions options, CancellationToken cancellationToken = default) =>
             AcquireSetAsync(new[] { key }, options, cancellationToken);
 
         /// <inheritdoc cref="Broker.WithLockAsync"/>

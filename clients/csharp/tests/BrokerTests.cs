@@ -90,7 +90,7 @@ namespace Ticketing.Tests
             Broker broker = Connect(new BrokerOptions(server.Address) { Listener = listener });
             Assert.That(await (await broker.AcquireAsync("k", Times)).ReleaseAsync(), Is.EqualTo(ReleaseOutcome.Released));
             server.Script(request => request.Peer.Reply('T', request.RequestId));
-            await Fails(ErrorCode.Timeout, () => broker.AcquireAsync("k", Times));
+            await Fails(ErrorCode.Timeout, () => broker.AcquireAsync("k", Times).AsTask());
             await broker.CloseAsync();
             string[] expected =
             {
@@ -146,7 +146,22 @@ namespace Ticketing.Tests
             ScriptedServer server = Serve(ScriptedServer.GrantAll());
             Broker broker = Connect(server.Address);
             ((IDisposable)broker).Dispose();
-            Assert.ThrowsAsync<ClosedException>(() => broker.AcquireAsync("k", Times));
+            Assert.ThrowsAsync<ClosedException>(() => broker.AcquireAsync("k", Times).AsTask());
+        }
+
+        [Test]
+        public async Task AnAcquireMayBeAwaitedTwice()
+        {
+            ScriptedServer server = Keep(new ScriptedServer(ScriptedServer.GrantAll()));
+            Broker broker = Connect(server.Address);
+            ValueTask<Ticket> direct = broker.AcquireAsync("k", Times);
+            ValueTask<ITicket> widened = ((IBroker)broker).AcquireSetAsync(["l", "m"], Times);
+            server.Start();
+
+            await using Ticket first = await direct;
+            await using ITicket second = await widened;
+            Assert.That(await direct, Is.SameAs(first));
+            Assert.That(await widened, Is.SameAs(second));
         }
 
         [Test]
@@ -170,7 +185,7 @@ namespace Ticketing.Tests
             Assert.That(leaseEnd.IsCancellationRequested, Is.False);
         }
 
-        private static async Task AcquireWithoutKeeping(Broker broker) => await Task.Run(() => broker.AcquireAsync("k", Times));
+        private static async Task AcquireWithoutKeeping(Broker broker) => await Task.Run(() => broker.AcquireAsync("k", Times).AsTask());
 
         private static void Refuses(TestDelegate action) => Assert.Throws<InvalidInputException>(action);
     }

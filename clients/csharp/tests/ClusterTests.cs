@@ -39,7 +39,7 @@ namespace Ticketing.Tests
             nodes[2].AnswersNotes = false;
             Broker broker = Connect(nodes, log);
             await ScriptedServer.Until(() => log.Addresses.Count == 3, "all connections");
-            Task<Ticket> call = broker.AcquireAsync("k", Times);
+            Task<Ticket> call = broker.AcquireAsync("k", Times).AsTask();
             await ScriptedServer.Until(() => !nodes[2].Requests.IsEmpty, "the acquire");
             nodes[1].Script(ScriptedServer.GrantAll());
             nodes[1].Peers.First().Announce(1);

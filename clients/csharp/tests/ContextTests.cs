@@ -28,7 +28,7 @@ namespace Ticketing.Tests
             await ticket.DisposeAsync();
             server.Script(request => request.Peer.Reply(request.Op == 'A' ? 'T' : request.Op, request.RequestId));
             Caller.Value = "loser";
-            await Fails(ErrorCode.Timeout, () => broker.AcquireAsync("k", times));
+            await Fails(ErrorCode.Timeout, () => broker.AcquireAsync("k", times).AsTask());
             await broker.CloseAsync();
 
             string[] expected = { "connected: ", "acquired: winner", "released: releaser", "failed: loser", "disconnected: " };

@@ -45,7 +45,7 @@ namespace Ticketing.Tests
                 }),
                 Listener = new AcquireListener(() => Reach(Moment.HandedOver)),
             });
-            Task<Ticket> call = broker.AcquireAsync("k", Times, deadline.Token);
+            Task<Ticket> call = broker.AcquireAsync("k", Times, deadline.Token).AsTask();
             await ScriptedServer.Until(() => !server.Requests.IsEmpty, "the acquire");
 
             if (moment == Moment.OnItsWay)

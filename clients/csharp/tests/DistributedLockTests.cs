@@ -143,7 +143,7 @@ namespace Ticketing.Tests
         public async Task ABrokerThatStaysFullIsAnErrorAndNoContention()
         {
             Broker broker = Connect(new BrokerOptions(Serve(ScriptedServer.ConfirmReleases).Address) { PendingCountMax = 1 });
-            Releaser.IgnoreFailure(broker.AcquireAsync("other", new AcquireOptions(Minute, Minute)));
+            Releaser.IgnoreFailure(broker.AcquireAsync("other", new AcquireOptions(Minute, Minute)).AsTask());
             IDistributedLock job = new TicketingLockProvider(broker, Minute).CreateLock("job");
             using var cancel = new CancellationTokenSource();
             Task endless = job.AcquireAsync(null, cancel.Token).AsTask();
@@ -266,7 +266,7 @@ namespace Ticketing.Tests
         {
             internal List<int> Waits { get; } = new List<int>();
 
-            public Task<ITicket> AcquireSetAsync(IEnumerable<string> keys, AcquireOptions options, CancellationToken cancellationToken)
+            public ValueTask<ITicket> AcquireSetAsync(IEnumerable<string> keys, AcquireOptions options, CancellationToken cancellationToken)
             {
                 Waits.Add(options.WaitSeconds);
                 throw Waits.Count < 3 ? (Exception)new LockTimeoutException() : new BusyException();

@@ -33,7 +33,7 @@ namespace Ticketing.Tests
         public async Task AWaitingCallAndItsTicketKeepItOpen()
         {
             ScriptedServer server = Serve(ScriptedServer.ConfirmReleases);
-            Task<Ticket> call = UseAndDrop(server, broker => broker.AcquireAsync("k", Long));
+            Task<Ticket> call = UseAndDrop(server, broker => broker.AcquireAsync("k", Long).AsTask());
             await CollectUntil(() => !server.Requests.IsEmpty, "the request");
             Received request = server.Requests.First();
             request.Peer.Grant(request, 1);

@@ -86,7 +86,7 @@ namespace Ticketing.Tests
                 this.wrapsTickets = wrapsTickets;
             }
 
-            public async Task<ITicket> AcquireSetAsync(IEnumerable<string> keys, AcquireOptions options, CancellationToken cancellationToken)
+            public async ValueTask<ITicket> AcquireSetAsync(IEnumerable<string> keys, AcquireOptions options, CancellationToken cancellationToken)
             {
                 ITicket ticket = await broker.AcquireSetAsync(keys, options, cancellationToken);
                 return wrapsTickets ? new TicketWrapper(ticket) : ticket;

@@ -76,8 +76,8 @@ namespace Ticketing.Tests
                 this.grant = grant;
             }
 
-            public Task<ITicket> AcquireSetAsync(IEnumerable<string> keys, AcquireOptions options, CancellationToken cancellationToken) =>
-                Task.FromResult(grant());
+            public ValueTask<ITicket> AcquireSetAsync(IEnumerable<string> keys, AcquireOptions options, CancellationToken cancellationToken) =>
+                ValueTask.FromResult(grant());
         }
 
         private sealed class LostTicket : FakeTicket, IAsyncDisposable

@@ -110,7 +110,7 @@ namespace Ticketing.Tests
         }
 
         [MethodImpl(MethodImplOptions.NoInlining)]
-        private static void Drop(Broker broker) => broker.AcquireAsync("k", Short).Wait();
+        private static void Drop(Broker broker) => broker.AcquireAsync("k", Short).AsTask().Wait();
 
         private static bool IsRelease(Received request) => request.Op == 'R' && request.Token == 41;
 

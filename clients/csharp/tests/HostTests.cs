@@ -39,7 +39,7 @@ namespace Ticketing.Tests
             }
 
             Assert.That(string.Concat(server.Requests.Select(request => request.Op)), Is.EqualTo("ARAR"));
-            Assert.ThrowsAsync<ClosedException>(() => broker.AcquireAsync("k", Times));
+            Assert.ThrowsAsync<ClosedException>(() => broker.AcquireAsync("k", Times).AsTask());
         }
 
         private static IHost Program(string address)

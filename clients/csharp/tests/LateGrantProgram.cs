@@ -36,7 +36,7 @@ namespace Ticketing.Tests
                 ["decorated"] = decorated.WithLockAsync("decorated", Shorter, Forbidden),
                 ["adapter"] = new TicketingLockProvider(broker, Delay - TimeSpan.FromSeconds(1)).CreateLock("adapter").AcquireAsync().AsTask(),
             };
-            Task<Ticket> bare = broker.AcquireAsync("bare", Shorter);
+            Task<Ticket> bare = broker.AcquireAsync("bare", Shorter).AsTask();
             Task enough = broker.WithLockAsync("enough", Longer, ticket => Task.CompletedTask);
             first.ReleaseAsync().Wait();
             // Answers are handled in their order, so all calls have their grants after this.
@@ -70,7 +70,7 @@ namespace Ticketing.Tests
                 this.inner = inner;
             }
 
-            public Task<ITicket> AcquireSetAsync(IEnumerable<string> keys, AcquireOptions options, CancellationToken cancellationToken) =>
+            public ValueTask<ITicket> AcquireSetAsync(IEnumerable<string> keys, AcquireOptions options, CancellationToken cancellationToken) =>
                 inner.AcquireSetAsync(keys, options, cancellationToken);
         }
     }

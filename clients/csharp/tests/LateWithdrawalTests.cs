@@ -26,7 +26,7 @@ namespace Ticketing.Tests
             await broker.ReadyAsync(Patience);
 
             var times = new AcquireOptions(Wait, TimeSpan.FromSeconds(30));
-            Task<Ticket> call = broker.AcquireAsync("k", isLong ? times.WithWaitMax(Wait) : times);
+            Task<Ticket> call = broker.AcquireAsync("k", isLong ? times.WithWaitMax(Wait) : times).AsTask();
 
             // A blocked loop stands for a pause after which the reader wakes up before the timers do.
             var resume = new TaskCompletionSource<bool>();

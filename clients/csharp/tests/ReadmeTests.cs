@@ -8,7 +8,10 @@ using NUnit.Framework;
 
 namespace Ticketing.Tests
 {
-    /// <summary>Runs the README's sale in the situations that <c>clients/scripts/sales.py</c> can't set up without a database.</summary>
+    /// <summary>
+    /// Runs the README's sale in the situations that <c>clients/scripts/sales.py</c> can't set up without a database, and compiles
+    /// the mistakes that the README describes.
+    /// </summary>
     [TestFixture]
     public sealed class ReadmeTests : BrokerFixture
     {
@@ -52,6 +55,26 @@ namespace Ticketing.Tests
                 late: sold to someone else
 
                 """));
+        }
+
+        [Test]
+        public async Task TheCompilerRefusesAnAcquireWithoutAwaitOrWithWaitAsync()
+        {
+            string output = await Run("""
+                using Ticketing;
+                await using Broker broker = Broker.FromEnvironment();
+                var times = new AcquireOptions(TimeSpan.Zero, TimeSpan.FromSeconds(30));
+                using var one = broker.AcquireAsync("a", times);
+                using var set = ((IBroker)broker).AcquireSetAsync(["b"], times);
+                await broker.AcquireSetAsync(["c"], times).WaitAsync(TimeSpan.FromSeconds(1));
+                await ((IBroker)broker).AcquireAsync("d", times).WaitAsync(TimeSpan.FromSeconds(1));
+                """, Serve(ScriptedServer.GrantAll()));
+
+            // CS1674: the type is not disposable. CS1061: the type has no such method.
+            Assert.That(
+                Regex.Matches(output, @"\((\d+),\d+\): error (\w+)").Select(error => $"{error.Groups[1]} {error.Groups[2]}"),
+                Is.EquivalentTo(new[] { "4 CS1674", "5 CS1674", "6 CS1061", "7 CS1061" }),
+                output);
         }
 
         private static async Task<string> Run(string program, ScriptedServer server)

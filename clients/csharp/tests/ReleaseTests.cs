@@ -52,7 +52,7 @@ namespace Ticketing.Tests
             ScriptedServer server = Serve(ScriptedServer.GrantAll());
             Broker broker = Connect(new BrokerOptions(server.Address) { PendingCountMax = 3_000 });
             IEnumerable<string> keys = Enumerable.Range(0, 3_000).Select(index => "k" + index);
-            Ticket[] tickets = await Task.WhenAll(keys.Select(key => broker.AcquireAsync(key, Times)));
+            Ticket[] tickets = await Task.WhenAll(keys.Select(key => broker.AcquireAsync(key, Times).AsTask()));
             ReleaseOutcome[] outcomes = await Task.WhenAll(tickets.Select(ticket => ticket.ReleaseAsync()));
             Assert.That(outcomes, Is.All.EqualTo(ReleaseOutcome.Released));
         }
@@ -67,7 +67,7 @@ namespace Ticketing.Tests
             // The next calls use both connections. They need other threads than this one.
             for (int count = 0; count < 2; count++)
             {
-                Assert.That(broker.AcquireAsync("k", Times).Wait(TimeSpan.FromSeconds(5)));
+                Assert.That(broker.AcquireAsync("k", Times).AsTask().Wait(TimeSpan.FromSeconds(5)));
             }
         }
 
@@ -103,6 +103,6 @@ namespace Ticketing.Tests
         }
 
         private static async Task AcquireWithoutKeeping(Broker broker) =>
-            await Task.Run(() => broker.AcquireAsync("lost\u001b", Times));
+            await Task.Run(() => broker.AcquireAsync("lost\u001b", Times).AsTask());
     }
 }

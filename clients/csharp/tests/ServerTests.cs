@@ -26,7 +26,7 @@ namespace Ticketing.Tests
             using var server = new TicketingServer();
             var oneTry = new AcquireOptions(wait: TimeSpan.Zero, lease: TimeSpan.FromSeconds(30));
             await using Ticket ticket = await server.Connect().AcquireAsync("order-1234", oneTry);
-            Assert.ThrowsAsync<LockTimeoutException>(() => server.Connect().AcquireAsync("order-1234", oneTry));
+            Assert.ThrowsAsync<LockTimeoutException>(() => server.Connect().AcquireAsync("order-1234", oneTry).AsTask());
         }
 
         /// <summary>No test that runs beside this one reads <c>TICKETING_URL</c>.</summary>
@@ -60,7 +60,7 @@ namespace Ticketing.Tests
             Assert.That($"{server} {broker}", Does.Not.Contain(server.Url.Split('/', '@')[2]));
             server.Dispose();
             script.AssertEnded();
-            Assert.ThrowsAsync<ClosedException>(() => broker.AcquireAsync("k", Times));
+            Assert.ThrowsAsync<ClosedException>(() => broker.AcquireAsync("k", Times).AsTask());
             Assert.Throws<ObjectDisposedException>(() => server.Connect());
         }
 

@@ -95,7 +95,7 @@ namespace Ticketing.Tests
                 sleptSeconds = 201;
                 ScriptedServer.GrantAll()(request);
             });
-            return Fails(ErrorCode.InsufficientLease, () => broker.AcquireAsync("k", Long));
+            return Fails(ErrorCode.InsufficientLease, () => broker.AcquireAsync("k", Long).AsTask());
         }
 
         [Test]
@@ -104,7 +104,7 @@ namespace Ticketing.Tests
             var listener = new SlowListener();
             ScriptedServer server = Keep(new ScriptedServer(ScriptedServer.GrantAll()));
             Broker broker = Start(server, listener);
-            Task[] calls = { broker.AcquireAsync("first", Long), broker.AcquireAsync("second", Long) };
+            Task[] calls = { broker.AcquireAsync("first", Long).AsTask(), broker.AcquireAsync("second", Long).AsTask() };
             server.Start();
             await ScriptedServer.Until(() => !listener.Calls.IsEmpty && server.Requests.Count(request => request.Op == 'A') == 2, "the grants");
             sleptSeconds = 201;

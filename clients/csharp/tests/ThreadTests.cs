@@ -30,7 +30,7 @@ namespace Ticketing.Tests
         {
             ScriptedServer server = Keep(new ScriptedServer(ScriptedServer.GrantAll()));
             Broker broker = Connect(server.Address);
-            Task<bool> released = broker.AcquireAsync("k", Times)
+            Task<bool> released = broker.AcquireAsync("k", Times).AsTask()
                 .ContinueWith(call => call.Result.ReleaseAsync().Wait(Patience), TaskContinuationOptions.ExecuteSynchronously);
             server.Start();
             Assert.That(await released);
@@ -78,7 +78,7 @@ namespace Ticketing.Tests
         public void ACancelledCallNamesTheCallersToken()
         {
             using var cancel = new CancellationTokenSource();
-            Task call = Connect(Serve(ScriptedServer.ConfirmReleases).Address).AcquireAsync("k", Times, cancel.Token);
+            Task call = Connect(Serve(ScriptedServer.ConfirmReleases).Address).AcquireAsync("k", Times, cancel.Token).AsTask();
             cancel.Cancel();
             Assert.That(Assert.CatchAsync<OperationCanceledException>(() => call)!.CancellationToken, Is.EqualTo(cancel.Token));
             Assert.That(call.IsCanceled);

@@ -37,7 +37,7 @@ namespace Ticketing.Tests
         [Test]
         public async Task AWriterThatThrowsGetsTheNextWarningToo()
         {
-            Task<Ticket> call = Start(TimeSpan.Zero, () => throw new InvalidOperationException()).AcquireAsync("k", Long);
+            Task<Ticket> call = Start(TimeSpan.Zero, () => throw new InvalidOperationException()).AcquireAsync("k", Long).AsTask();
             await ScriptedServer.Until(() => lines.Count >= 2, "a second warning");
             await Grant(call);
         }
@@ -49,7 +49,7 @@ namespace Ticketing.Tests
             try
             {
                 Broker broker = Start(TimeSpan.Zero, end.Task.Wait);
-                Task<Ticket> call = broker.AcquireAsync("k", Long);
+                Task<Ticket> call = broker.AcquireAsync("k", Long).AsTask();
                 await ScriptedServer.Until(() => !lines.IsEmpty, "the warning");
                 await broker.WithLockAsync("free", new AcquireOptions(Hour / 60, TimeSpan.FromSeconds(6)).WithHoldMax(Hour), _ => More('G', 1));
                 await Grant(call);
