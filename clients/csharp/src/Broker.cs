@@ -218,6 +218,24 @@ namespace Ticketing
         }
 
         /// <summary>
+        /// Acquires the lock on one key, runs your work, releases the lock, and returns the work's result. Otherwise this works
+        /// like <see cref="WithLockAsync"/>, so you get <see cref="LeaseEndedException"/> instead of the result if the lock was lost.
+        /// </summary>
+        /// <remarks>
+        /// If the result is itself a <see cref="Task"/> or <see cref="ValueTask"/>, the lock is kept until it has finished. You
+        /// only see its failure if you await it.
+        /// <code>
+        /// string label = await broker.WithLockAsync("order-1234", times, ticket => ShipAsync(order, ticket.Token, ticket.LeaseEnd));
+        /// </code>
+        /// </remarks>
+        /// <typeparam name="T">The type of the work's result.</typeparam>
+        /// <returns>The work's result, once the release has ended.</returns>
+        /// <inheritdoc cref="WithLockAsync"/>
+        public Task<T> WithLockAsync<T>(
+            string key, AcquireOptions options, Func<Ticket, Task<T>> work, CancellationToken cancellationToken = default) =>
+            WorkResult.Of(work, plain => WithLockAsync(key, options, plain, cancellationToken));
+
+        /// <summary>
         /// Acquires up to 16 keys at once, runs your work, and releases the keys. Otherwise this works like
         /// <see cref="WithLockAsync"/>.
         /// </summary>
@@ -244,6 +262,20 @@ namespace Ticketing
             Ticket ticket = await AcquireSetAsync(keys, options, cancellationToken).ConfigureAwait(false);
             await ticket.Hold(work).ConfigureAwait(false);
         }
+
+        /// <summary>
+        /// Acquires up to 16 keys at once, runs your work, releases the keys, and returns the work's result. Otherwise this works
+        /// like <see cref="WithLockAsync{T}"/>.
+        /// </summary>
+        /// <typeparam name="T">The type of the work's result.</typeparam>
+        /// <returns>The work's result, once the release has ended.</returns>
+        /// <inheritdoc cref="WithLockSetAsync"/>
+        public Task<T> WithLockSetAsync<T>(
+            IEnumerable<string> keys,
+            AcquireOptions options,
+            Func<Ticket, Task<T>> work,
+            CancellationToken cancellationToken = default) =>
+            WorkResult.Of(work, plain => WithLockSetAsync(keys, options, plain, cancellationToken));
 
         /// <summary>
         /// Closes the broker. It refuses new acquires, withdraws pending ones, and waits up to 5 s for withdrawals and releases,

@@ -70,6 +70,18 @@ namespace Ticketing
             }
         }
 
+        /// <inheritdoc cref="Broker.WithLockAsync{T}"/>
+        /// <remarks>This calls the overload without a result, so a fake or a mock only has to provide that one.</remarks>
+        sealed Task<T> WithLockAsync<T>(
+            string key, AcquireOptions options, Func<ITicket, Task<T>> work, CancellationToken cancellationToken = default) =>
+            WorkResult.Of(work, plain => WithLockAsync(key, options, plain, cancellationToken));
+
+        /// <inheritdoc cref="Broker.WithLockSetAsync{T}"/>
+        /// <remarks>This calls the overload without a result, so a fake or a mock only has to provide that one.</remarks>
+        sealed Task<T> WithLockSetAsync<T>(
+            IEnumerable<string> keys, AcquireOptions options, Func<ITicket, Task<T>> work, CancellationToken cancellationToken = default) =>
+            WorkResult.Of(work, plain => WithLockSetAsync(keys, options, plain, cancellationToken));
+
         /// <inheritdoc cref="Broker.ReadyAsync"/>
         Task ReadyAsync(TimeSpan timeout, CancellationToken cancellationToken = default) => Task.CompletedTask;
 

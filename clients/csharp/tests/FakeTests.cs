@@ -60,12 +60,7 @@ namespace Ticketing.Tests
             Assert.That(error!.Message, Does.Contain("may have held the keys \"a\", \"b\"; "));
         }
 
-        private static async Task<ulong> Ship(IBroker broker)
-        {
-            ulong token = 0;
-            await broker.WithLockAsync("order", Times, ticket => Task.FromResult(token = ticket.Token));
-            return token;
-        }
+        private static Task<ulong> Ship(IBroker broker) => broker.WithLockAsync("order", Times, ticket => Task.FromResult(ticket.Token));
 
         private sealed class FakeBroker : IBroker
         {
