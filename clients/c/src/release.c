@@ -62,7 +62,11 @@ static void handle_reply(release *release, const connection *from, const reply *
     switch (reply->op) {
     case 'R':
     case 'G':
+        release->was_maybe_taken = 1;
         finish(release, TICKETING_OK);
+        break;
+    case 'I':
+        release->was_maybe_taken = 1;
         break;
     case 'N':
         finish(release, TICKETING_NOT_HELD);
@@ -87,6 +91,8 @@ static void attempt_ended(request *request, request_end end, const reply *reply)
     attempt *ended = (attempt *)request;
     if (end == END_ANSWERED) {
         handle_reply(release, request->connection, reply);
+    } else if (end == END_LOST) {
+        release->was_maybe_taken = 1;
     }
     /* Only the newest attempt is retried when it fails. */
     if ((release->is_running || release->is_unwanted) && ended->number == release->attempt_count) {
@@ -158,6 +164,15 @@ static void start_attempt(release *release, int64_t now) {
     next->request.ended = attempt_ended;
     arm(release, now + RELEASE_ATTEMPT_TIME);
     connection_submit(connection, &next->request);
+}
+
+int release_may_have_freed(const release *release) {
+    for (size_t index = 0; index < RELEASE_ATTEMPT_COUNT_MAX; index++) {
+        if (release->attempts[index].request.state == REQUEST_SENT) {
+            return 1;
+        }
+    }
+    return release->was_maybe_taken;
 }
 
 void release_resume_all(ticketing_broker *broker) {

@@ -39,6 +39,8 @@ struct release {
     timer timer;
     connection *last;
     unsigned attempt_count;
+    /* Whether an attempt that has ended may have taken effect. A later run keeps this. */
+    int was_maybe_taken;
     attempt attempts[RELEASE_ATTEMPT_COUNT_MAX];
     /* Held by the owner's user, the running release, and unanswered attempts. */
     unsigned references;
@@ -59,6 +61,11 @@ void release_run(release *release, int64_t now, int64_t deadline);
 void release_begin_window(release *release, int64_t now);
 /* Reports a running release as unconfirmed, and lets it go on. The caller of both functions holds the lock. */
 void release_expire(release *release);
+/*
+ * Returns whether an attempt of any run may have freed the key, because it was confirmed, lost or answered with I, or
+ * is still unanswered. The caller holds the lock.
+ */
+int release_may_have_freed(const release *release);
 /* Sends the releases that wait for a usable connection. */
 void release_resume_all(ticketing_broker *broker);
 void release_drop(release *release);

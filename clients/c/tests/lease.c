@@ -1,4 +1,7 @@
 /* Tests of the time for which a holder can rely on its lock. */
+#include <unistd.h>
+
+#include "broker.h"
 #include "clocks.h"
 
 static void await_end(ticketing_ticket *ticket, call *call) {
@@ -57,6 +60,99 @@ static void a_lease_is_long_enough_if_the_lock_is_released_in_time(void **state)
     end(&pair);
 }
 
+/* Cuts all connections, and waits until the broker has noticed. */
+static void disconnect(pair *pair) {
+    for (size_t peer = 0; peer < PEER_COUNT; peer++) {
+        if (pair->peers[peer].fd >= 0) {
+            lose(pair, peer);
+        }
+    }
+
+    for (int is_connected = 1; is_connected; usleep(1000)) {
+        pthread_mutex_lock(&pair->broker->lock);
+        is_connected = broker_any_usable(pair->broker);
+        pthread_mutex_unlock(&pair->broker->lock);
+    }
+}
+
+/* Takes the next attempt of a release, and answers it as the step says. */
+static void answer_attempt(pair *pair, char step) {
+    received attempt = next_release(pair);
+    if (step == 'A' || step == 'L') {
+        refuse(pair, &attempt, step == 'A' ? CODE_NOT_ACTIVE : CODE_NO_LEADER);
+    } else if (step == '-') {
+        skip_time(pair, RELEASE_ATTEMPT_TIME);
+    } else if (step == 'x') {
+        disconnect(pair);
+    } else if (step == 's') {
+        suspend(MS(1000) * TIMES.lease_seconds);
+        reply_to(pair, &attempt, 'N');
+    } else {
+        reply_to(pair, &attempt, step);
+    }
+}
+
+/*
+ * Plays one step of a release's fate:
+ *
+ *   c        the program calls the release
+ *   t        that call ends unconfirmed
+ *   _ +      all connections are cut; one is made again
+ *   u        a connection breaks as soon as it is usable, so the attempt in its queue is never sent
+ *   R N I    an attempt gets this answer
+ *   A L      an attempt is refused with NotActive or NoLeader
+ *   - x      an attempt stays unanswered, or is lost with all connections
+ *   s        an attempt gets N after the lease has ended
+ */
+static void play(pair *pair, ticketing_ticket *ticket, call *released, char step) {
+    if (step == 'c') {
+        start_release(ticket, released);
+    } else if (step == 't') {
+        skip_time(pair, RELEASE_WINDOW);
+        assert_int_equal(outcome_of(released), TICKETING_ERROR_RELEASE_UNCONFIRMED);
+    } else if (step == '_') {
+        disconnect(pair);
+    } else if (step == '+') {
+        pair->peers[0].fd = accept_peer(pair->listener, 0);
+    } else if (step == 'u') {
+        close(accept_peer_with(pair->listener, 0, "\1not a valid reply"));
+    } else {
+        answer_attempt(pair, step);
+    }
+}
+
+static void a_release_proves_a_loss_unless_it_may_have_freed_the_key(void **state) {
+    const struct {
+        const char *steps;
+        int is_proof;
+    } fates[] = {
+        {"cN", 1},  {"cALN", 1}, {"_c+N", 1}, {"_cu+N", 1}, {"_ctc+N", 1}, {"cR", 0},        {"cs", 0},
+        {"cIN", 0}, {"cIAN", 0}, {"c-N", 0},  {"cx+N", 0},  {"cxtc+N", 0}, {"_ct+R_c+N", 0},
+    };
+
+    for (size_t index = 0; index < sizeof fates / sizeof *fates; index++) {
+        pair pair = connect_pair();
+        ticketing_ticket *ticket = granted(&pair);
+        call released;
+        for (const char *step = fates[index].steps; *step != 0; step++) {
+            play(&pair, ticket, &released, *step);
+        }
+        outcome_of(&released);
+
+        /* The verdict must outlast the lease. */
+        suspend(MS(1000) * TIMES.lease_seconds);
+        ticketing_status status = ticketing_ticket_check_lease(ticket);
+        if (status != (fates[index].is_proof ? TICKETING_ERROR_LEASE_ENDED : TICKETING_OK)) {
+            fail_msg("%s: %s", fates[index].steps, ticketing_status_name(status));
+        }
+        assert_int_equal(ticketing_ticket_is_proven_lost(ticket), fates[index].is_proof);
+
+        ticketing_ticket_free(ticket);
+        end(&pair);
+        reset_clocks(state);
+    }
+}
+
 /* Uses up a minute of each lease, as a slow listener does, or the callbacks of earlier grants. */
 static void take_a_minute(void *context, const ticketing_event *event) {
     int64_t *taken = context;
@@ -88,6 +184,7 @@ int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_end_of_the_lease_is_reported_once),
         cmocka_unit_test(a_lease_is_long_enough_if_the_lock_is_released_in_time),
+        cmocka_unit_test_teardown(a_release_proves_a_loss_unless_it_may_have_freed_the_key, reset_clocks),
         cmocka_unit_test_teardown(a_callback_that_is_too_late_gets_no_ticket, reset_clocks),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -35,7 +35,9 @@ int listen_on_loopback(const char *host, ticketing_options **options) {
     return listener;
 }
 
-int accept_peer(int listener, uint8_t number) {
+int accept_peer(int listener, uint8_t number) { return accept_peer_with(listener, number, "\1"); }
+
+int accept_peer_with(int listener, uint8_t number, const char *verdict) {
     uint8_t hello[HELLO_SIZE] = {'T', 'C', 'K', 'C', 'L', 'I', '3', 0, 0, 3, 0, 255};
     uint8_t proof[PROOF_SIZE];
     memset(hello + 12, number, 16);
@@ -44,7 +46,7 @@ int accept_peer(int listener, uint8_t number) {
         int fd = accept(listener, NULL, NULL);
         send(fd, hello, sizeof hello, MSG_NOSIGNAL);
         if (recv(fd, proof, sizeof proof, MSG_WAITALL) == sizeof proof) {
-            send(fd, "\1", 1, MSG_NOSIGNAL);
+            send(fd, verdict, strlen(verdict), MSG_NOSIGNAL);
             return fd;
         }
         close(fd);

@@ -56,6 +56,8 @@ typedef struct call {
 int listen_on_loopback(const char *host, ticketing_options **options);
 /* Accepts a connection of a single server. All bytes of its nonce are `number`. */
 int accept_peer(int listener, uint8_t number);
+/* Like accept_peer, but sends these bytes, in one write, in answer to the proof. */
+int accept_peer_with(int listener, uint8_t number, const char *verdict);
 pair connect_pair(void);
 /* The listener gets the broker's events. */
 pair connect_pair_with(ticketing_listener listener, void *context);

@@ -9,6 +9,7 @@
 #include <atomic>
 #include <cstring>
 #include <fstream>
+#include <functional>
 #include <future>
 #include <string>
 #include <thread>
@@ -47,6 +48,8 @@ class Server {
     // The opcode that answers acquires. 'A' grants; 0 sends no answer.
     std::atomic<char> acquire_answer{'A'};
     std::atomic<int> releases{0};
+    // The opcode that answers releases. 'R' confirms them, also those of sets.
+    std::atomic<char> release_answer{'R'};
     // The opcode that answers the restarts of long holds.
     std::atomic<char> restart_answer{'G'};
 
@@ -89,6 +92,9 @@ class Server {
             reply[11] = 1;
         } else if (op == 'R' || op == 'G') {
             ++releases;
+            reply[0] = release_answer == 'R' ? op : static_cast<unsigned char>(release_answer);
+            reply[2] = reply[0] == 'E' ? 9 : 8;
+            reply[11] = 1;
         } else if (acquire_answer == 'A') {
             const std::uint64_t token = ++token_;
             reply[2] = 16;
@@ -127,6 +133,7 @@ class BrokerTest : public testing::Test {
     BrokerTest() : broker_(ticketing::Options(server().address())) {
         server().acquire_answer = 'A';
         server().restart_answer = 'G';
+        server().release_answer = 'R';
         server().releases = 0;
         broker_.wait_ready(seconds(5));
     }
@@ -327,13 +334,68 @@ void wait_for_lease_end(ticketing::Ticket &ticket) {
     ended.get_future().wait();
 }
 
+// Returns the name and the message of the error that the call throws, or "" if it returns.
+std::string failure_of(const std::function<void()> &call) {
+    try {
+        call();
+    } catch (const ticketing::Error &error) {
+        return std::string(error.name()) + ": " + error.what();
+    }
+    return "";
+}
+
 TEST_F(BrokerTest, TheEndOfTheLeaseReachesTheProgram) {
     EXPECT_EQ(broker_.with_lock("k", times, [](ticketing::Ticket &) { return 7; }), 7);
     ticketing::Ticket ticket = broker_.acquire("k", short_lease);
     std::promise<void> stopped;
     const std::stop_callback on_stop(ticket.lease_token(), [&] { stopped.set_value(); });
     stopped.get_future().wait();
-    EXPECT_THROW(ticket.check_lease(), ticketing::LeaseEnded);
+    const std::string message = failure_of([&] { ticket.check_lease(); });
+    EXPECT_TRUE(message.starts_with("LeaseEnded: the lease ended before the work did, so another client may have held "
+                                    "the key \"k\"; if the work needs more time"))
+        << message;
+}
+
+TEST_F(BrokerTest, ABlockWhoseReleaseProvesTheLossNamesTheLock) {
+    server().release_answer = 'N';
+    std::uint64_t token = 0;
+    const auto work = [&](ticketing::Ticket &ticket) { return token = ticket.token(); };
+
+    const std::string message = failure_of([&] { broker_.with_long_wait({"b\x1b", "a"}, times, {}, work); });
+    EXPECT_EQ(message, R"(LeaseEnded: the lock on "a", "b\u001b" (fencing token )" + std::to_string(token) +
+                           ") ended before the work did, so another client may have held the key; "
+                           "an operator freed it or the server lost it in a restart, so check the server's log");
+}
+
+TEST_F(BrokerTest, ABlockInACallbackWaitsForItsRelease) {
+    server().release_answer = 'N';
+    const auto failure = std::make_shared<std::promise<std::string>>();
+
+    broker_.acquire_async({"outer"}, times, [this, failure](ticketing_status, auto) {
+        failure->set_value(failure_of([&] { broker_.with_lock("k", times, [](ticketing::Ticket &) {}); }));
+    });
+
+    EXPECT_TRUE(failure->get_future().get().starts_with("LeaseEnded: the lock on \"k\""));
+}
+
+TEST_F(BrokerTest, OnlyTheAnswerToTheBlocksOwnReleaseFailsIt) {
+    const auto failure_with = [&](const auto &work) {
+        return failure_of([&] { broker_.with_lock("k", times, work); });
+    };
+
+    server().release_answer = 'N';
+    EXPECT_EQ(failure_with([](auto &ticket) {
+                  EXPECT_EQ(ticket.release(), ticketing::ReleaseOutcome::not_held);
+                  EXPECT_THROW(ticket.check_lease(), ticketing::LeaseEnded);
+              }),
+              "");
+    EXPECT_EQ(failure_with([](auto &ticket) { ticket.release_async([](auto) {}); }), "");
+    EXPECT_EQ(failure_with([](auto &ticket) { const ticketing::Ticket owner = std::move(ticket); }),
+              "InvalidInput: this ticket was moved from");
+
+    server().release_answer = 'E';
+    EXPECT_EQ(failure_with([](auto &) {}), "");
+    EXPECT_EQ(failure_with([&](auto &) { broker_.close(); }), "");
 }
 
 TEST_F(BrokerTest, WorkMayReleaseItsLockBeforeTheLeaseEnds) {
@@ -400,6 +462,29 @@ TEST_F(BrokerTest, AForkedChildDoesNotAffectTheParentsObjects) {
     EXPECT_EQ(status, 0);
     EXPECT_EQ(server().releases, 0);
     EXPECT_EQ(ticket.release(), ticketing::ReleaseOutcome::released);
+}
+
+TEST_F(BrokerTest, AChildThatLeavesTheParentsBlockReleasesNothing) {
+    pid_t child = -1;
+    int status = -1;
+    const auto work = [&](ticketing::Ticket &) {
+        child = fork();
+        if (child == 0) {
+            // Ends the child if the block hangs.
+            alarm(20);
+        } else {
+            waitpid(child, &status, 0);
+        }
+    };
+
+    const std::string failure = failure_of([&] { broker_.with_lock("k", times, work); });
+    if (child == 0) {
+        _exit(failure.empty() ? 0 : 1);
+    }
+
+    EXPECT_EQ(status, 0);
+    EXPECT_EQ(failure, "");
+    EXPECT_EQ(server().releases, 1);
 }
 
 TEST_F(BrokerTest, ALongHoldOutlastsItsLeaseUntilItIsLost) {
