@@ -11,7 +11,9 @@ import pytest
 
 import ticketing
 from lock_server import serve_locks
+from operating import until
 from support import FINGERPRINT, World, hello, settings
+from ticketing._adapting import TimeLimit
 from ticketing._config.settings import check_terms
 from ticketing._core.lease import Grant
 
@@ -69,6 +71,25 @@ def test_a_lost_hold_is_not_blamed_on_hold_max_although_that_has_passed(is_answe
         answer(world, "N")
     world.pass_time(60)
     assert text(hold.overrun()).startswith(f"the long hold {OVERRUN}; a renewal failed or an")
+
+
+@pytest.mark.parametrize(
+    ("keys", "is_adapted", "ending"),
+    [
+        (["a;", 'b"'], False, r's "a;", "b\""; ask for a longer lease'),
+        (["k"], True, ' "k"; if the work needs more time, '),
+    ],
+)
+def test_a_late_block_names_its_keys(
+    ticketing_broker: ticketing.Broker, keys: list[str], is_adapted: bool, ending: str
+) -> None:
+    ticket = ticketing_broker.acquire_set(keys, wait=5, lease=2)
+    if is_adapted:
+        TimeLimit(ticket, 0)
+
+    with pytest.raises(ticketing.LeaseEndedError) as loss, ticket:
+        until(lambda: ticket.remaining <= 0)
+    assert OVERRUN + ending in text(loss.value)
 
 
 def test_the_general_error_names_every_way_in_which_a_lock_ends() -> None:

@@ -24,7 +24,9 @@ class BlockExitTest < Minitest::Test
   end
 
   def test_early_exits_after_the_lease_raise
-    early_exits(:late).each { |leave| assert_raises(Ticketing::LeaseEndedError, &leave) }
+    early_exits(:late).each do |leave|
+      assert_includes assert_raises(Ticketing::LeaseEndedError, &leave).message, 'held the key "k"; ask for'
+    end
   end
 
   def test_a_block_that_released_in_time_may_break_later

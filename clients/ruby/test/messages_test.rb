@@ -74,6 +74,16 @@ class MessagesTest < Minitest::Test
                  "so look for the key in the server's log", text(LeaseEndedError.new)
   end
 
+  def test_lease_ended_names_the_keys_of_a_set_once
+    keys = ["a;", 'b"']
+    shown = '"a;", "b\""'
+    [[nil, false], [60, false], [60, true]].each do |hold_max, was_lost|
+      error = LeaseEndedError.of(keys, Settings.check_terms(5, 30, 0, hold_max), was_lost: was_lost)
+      cause = text(error)[/ #{OVERRUN}s #{Regexp.escape(shown)}; (.+)/, 1]
+      assert_equal "the lock on #{shown} (fencing token 7) #{OVERRUN}; #{cause}", error.message_about(keys, 7)
+    end
+  end
+
   def test_only_a_server_that_closes_after_a_wait_has_sent_nothing
     { 0.5 => false, 5 => true }.each do |wait, has_hint|
       world = single
