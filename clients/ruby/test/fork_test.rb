@@ -29,11 +29,12 @@ class ForkTest < Minitest::Test
       e.class.name.delete_prefix("Ticketing::")
     end
   RUBY
-  # Opens NAMED, and goes on when it is inside a look-up that takes $seconds. A fork waits for $fork_wait.
+  # Opens NAMED, and goes on when it is inside a look-up that takes $seconds. If $fork_wait is set, a fork
+  # waits that long at most.
   SLOW_LOOK_UP = <<~RUBY
     BROKER.close
     $VERBOSE = nil
-    Ticketing::Limits::FORK_WAIT_SECONDS_MAX = $fork_wait
+    Ticketing::Limits::FORK_WAIT_SECONDS_MAX = $fork_wait if $fork_wait
     parent = Process.pid
     began = Thread::Queue.new
     $under_way = []
@@ -159,8 +160,10 @@ class ForkTest < Minitest::Test
     end
   end
 
-  def test_a_fork_gives_up_on_a_look_up_that_hangs
-    assert_prints("false true", "$seconds = 50; $fork_wait = 0.1; #{SLOW_LOOK_UP}in_child { report }; exit!")
+  # From 3.4 on, Ruby itself would wait for the rest of the look-up, and stop every thread meanwhile.
+  def test_a_fork_gives_up_on_a_slow_look_up_only_before_ruby34
+    waits = Gem::Version.new(RUBY_VERSION) >= "3.4"
+    assert_prints("#{waits} true", "$seconds = #{waits ? 3 : 50}; #{SLOW_LOOK_UP}in_child { report }; exit!")
   end
 
   # A file that another thread is loading stays half loaded in a fork.
