@@ -7,6 +7,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"ticketing.example/ticketing-client/internal/wire"
@@ -43,6 +44,36 @@ func TestSuspensionMovesTheEndEarlier(t *testing.T) {
 	ahead.Store(int64(terms10.Lease))
 	await(t, work.Done())
 	expect(t, context.Cause(work), ErrLeaseEnded)
+}
+
+// Each comparison wakes a goroutine, which adds up in a program with thousands of idle locks.
+func TestContextComparesTheClocksOnceASecond(t *testing.T) {
+	for _, name := range []string{"a lease", "a long hold"} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				var reads atomic.Int32
+				broker := &Broker{settings: &settings{clocks: func() (time.Time, time.Time) {
+					reads.Add(1)
+					return readClocks()
+				}}}
+				ticket := &Ticket{broker: broker, lease: lease{from: time.Now(), length: time.Minute}}
+				if name == "a long hold" {
+					ticket.hold = holdSince(time.Now(), broker)
+				}
+
+				_, cancel := ticket.Context(t.Context())
+				defer cancel()
+				synctest.Wait()
+				reads.Store(0)
+
+				time.Sleep(10 * time.Second)
+				synctest.Wait()
+				if count := reads.Load(); count != 10 {
+					t.Errorf("it compared the clocks %d times in 10 s", count)
+				}
+			})
+		})
+	}
 }
 
 func TestSuspensionBeforeTheGrantIsInsufficientLease(t *testing.T) {

@@ -36,7 +36,7 @@ const (
 	// that the machine was suspended.
 	suspensionMin = 50 * time.Millisecond
 	// leaseCheckInterval is how often Ticket.Context checks whether a suspension has shortened the lease.
-	leaseCheckInterval = 500 * time.Millisecond
+	leaseCheckInterval = time.Second
 	// readerDelayMax is how long the reader goroutine is given to notice bytes that have already arrived.
 	readerDelayMax = 50 * time.Millisecond
 
