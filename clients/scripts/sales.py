@@ -19,6 +19,9 @@ from ticketing import Broker
 HEADING = "Fence a write"
 DATABASE = "shop.db"
 ORDER = "order-1234"
+ORDER_NUMBER = 1234
+#: The file suffixes of the sales that accept a number as the order id. The others wouldn't compile.
+DYNAMICALLY_TYPED = (".mjs", ".py", ".rb")
 #: The line that takes the payment.
 PAYMENT = re.compile(r'^([ \t]*).*"charging.*\n', re.M)
 #: Longer than any sale needs to be compiled and to give up.
@@ -41,6 +44,9 @@ class Case(NamedTuple):
     outlasts_lease: bool = False
     #: What a newer holder does to the seat during the payment.
     meanwhile: str | None = None
+    is_order_a_number: bool = False
+    #: If the seat doesn't exist, the program must fail. In all other cases it must succeed.
+    is_seat_missing: bool = False
 
 
 CHARGE, REFUND = f"charging {ORDER}", "refunding payment-1"
@@ -57,6 +63,13 @@ CASES = [
         outlasts_lease=True,
         meanwhile="fence = fence + 1",
     ),
+    Case(
+        "with a numeric order id",
+        [f"charging {ORDER_NUMBER}", YOURS],
+        str(ORDER_NUMBER),
+        is_order_a_number=True,
+    ),
+    Case("with a missing seat", [], is_seat_missing=True),
 ]
 
 
@@ -67,7 +80,12 @@ def has_database(example: Example) -> bool:
 
 def cases(example: Example) -> list[Case]:
     """Return the cases for a program. C#'s `ReadmeTests` has those that change the seat."""
-    return [one for one in CASES if has_database(example) or not (one.before or one.meanwhile)]
+    return [
+        one
+        for one in CASES
+        if has_database(example) or not (one.before or one.meanwhile)
+        if example.file.endswith(DYNAMICALLY_TYPED) or not one.is_order_a_number
+    ]
 
 
 def check_statements(example: Example) -> None:
@@ -78,6 +96,10 @@ def check_statements(example: Example) -> None:
         words = (re.sub(r"\\\$\w+|5", r"\\S+", re.escape(word)) for word in statement.split())
         if not re.search(r'[\s"`+/\\]+'.join(words), example.text):
             raise CheckError(f"it lacks this statement of fencing.md:\n{statement}")
+
+    # A reader may change the id's type, and Java's `equals` would then always be false.
+    if has_database(example) and "SELECT owner = " not in example.text:
+        raise CheckError("it must compare the owner in SQL, with `SELECT owner = …`")
 
 
 def query(run: Run, statement: str) -> list[tuple[object]]:
@@ -95,6 +117,15 @@ def interrupt_with_a_writer(run: Run) -> None:
         time.sleep(WRITER_SECONDS)
 
 
+def adapt(example: Example, case: Case) -> Example:
+    """Return the program to run in a case. Most stay unchanged, so they are compiled only once."""
+    if case.is_order_a_number:
+        return example._replace(text=example.text.replace(f'"{ORDER}"', str(ORDER_NUMBER)))
+    if case.is_seat_missing and not has_database(example):
+        return example._replace(text=example.text.replace("[5] =", "[6] ="))
+    return example
+
+
 def begin(example: Example, case: Case, stack: ExitStack) -> Callable[[], None]:
     """Run a sale until it ends or is frozen, and return the rest of its check."""
     check_statements(example)
@@ -103,13 +134,16 @@ def begin(example: Example, case: Case, stack: ExitStack) -> Callable[[], None]:
         query(run, "CREATE TABLE seats (id PRIMARY KEY, owner, payment, fence DEFAULT 0)")
         query(run, "INSERT INTO seats (id) VALUES (5)")
         query(run, f"UPDATE seats SET {case.before}")
+    if case.is_seat_missing:
+        # The constraint makes the program's INSERT OR IGNORE skip the seat.
+        query(run, "CREATE TABLE seats (id CHECK (id != 5), owner, payment, fence)")
 
     with ExitStack() as rival:
         if case.is_key_held:
             broker = rival.enter_context(Broker.from_env(run.service.variables))
             rival.enter_context(broker.acquire("seat-5", wait=5, lease=RIVAL_LEASE_SECONDS))
 
-        run.start(example, PAYMENT)
+        run.start(adapt(example, case), PAYMENT)
         if case.outlasts_lease:
             run.freeze_in_step(1)
             tokens = [(token,) for token in run.tokens()]
@@ -129,11 +163,14 @@ def finish(example: Example, case: Case, run: Run) -> None:
     run.await_expiry()
     if case.meanwhile:
         query(run, f"UPDATE seats SET {case.meanwhile}")
-    if status := run.finish():
-        raise run.error(f"exit status {status}")
+    status = run.finish()
+    if bool(status) != case.is_seat_missing:
+        raise run.error(f"unexpected exit status {status}")
 
     lines = re.findall(r"^(?:charging|refunding|seat 5:) .*", run.output(), re.M)
     if lines != case.lines:
         raise run.error(f"it must print {case.lines}")
-    if has_database(example) and query(run, "SELECT owner FROM seats") != [(case.owner,)]:
-        raise run.error(f"the seat's owner must be {case.owner}")
+
+    owners = [] if case.is_seat_missing else [(case.owner,)]
+    if has_database(example) and query(run, "SELECT owner FROM seats") != owners:
+        raise run.error(f"the seats' owners must be {owners}")
