@@ -4,17 +4,17 @@ use std::fs;
 use std::io::{self, Error};
 use std::net::TcpListener;
 use std::path::{Path, PathBuf};
-use std::process::{Command, ExitCode};
+use std::process::ExitCode;
 
 use clap::{Parser, ValueEnum};
 use rustix::thread::{CpuSet, sched_getaffinity};
+use ticketing_test_servers::{commit, processor_name};
 
 use crate::cell::Cell;
 use crate::clock::{NANOS_PER_SECOND, unix_seconds};
 use crate::echo::Echo;
 use crate::measure::meter::Cores;
 use crate::plan::{Part, Plan};
-use crate::proc::processor_name;
 use crate::process::run_on;
 use crate::program;
 use crate::ratio::RATIO_COUNT_MIN;
@@ -306,18 +306,6 @@ fn repository() -> io::Result<PathBuf> {
     let here = Path::new(env!("CARGO_MANIFEST_DIR"));
     let root = here.parent().ok_or_else(|| Error::other("the crate is not in the workspace"))?;
     Ok(root.to_owned())
-}
-
-fn commit(root: &Path) -> String {
-    let git = |arguments: &[&str]| {
-        let output = Command::new("git").current_dir(root).args(arguments).output().ok()?;
-        output.status.success().then(|| String::from_utf8_lossy(&output.stdout).trim().to_owned())
-    };
-    let Some(commit) = git(&["rev-parse", "--short", "HEAD"]) else { return "unknown".into() };
-    match git(&["status", "--porcelain"]) {
-        Some(changes) if changes.is_empty() => commit,
-        _ => commit + "+",
-    }
 }
 
 fn write_documents(report: &Report, root: &Path) -> io::Result<()> {

@@ -47,13 +47,6 @@ pub(crate) fn memory(pid: u32) -> io::Result<Memory> {
     parse_status(&text).ok_or_else(|| malformed("status", &text))
 }
 
-/// Returns the model name of the first processor.
-pub(crate) fn processor_name() -> String {
-    let text = fs::read_to_string("/proc/cpuinfo").unwrap_or_default();
-    let name = text.lines().find_map(|line| line.strip_prefix("model name")?.split_once(':'));
-    name.map_or_else(|| "unknown processor".into(), |(_, name)| name.trim().to_owned())
-}
-
 fn malformed(file: &str, text: &str) -> Error {
     Error::new(ErrorKind::InvalidData, format!("/proc {file} has an unknown form: {text:?}"))
 }

@@ -17,6 +17,7 @@ use report::{Figures, Line};
 use rig::Rig;
 use std::path::Path;
 use std::time::Duration;
+use ticketing_test_servers::{commit, processor_name};
 
 /// How long to measure, and where to report.
 #[derive(Debug, PartialEq, clap::Args)]
@@ -82,7 +83,9 @@ pub(crate) async fn run(
             outcome: outcome.map_err(|failure| failure.to_string()),
         });
     }
-    let tables = report::tables(&lines, &redis.version, plan);
+
+    let provenance = format!("Commit {}, {}", commit(root), processor_name());
+    let tables = report::tables(&lines, &provenance, &redis.version, plan);
     print!("{tables}");
     let is_good = lines.iter().all(Line::is_good);
     if plan.update_docs {

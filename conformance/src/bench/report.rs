@@ -75,7 +75,7 @@ impl Figures {
     }
 }
 
-pub(super) fn tables(lines: &[Line], redis_version: &str, plan: &Plan) -> String {
+pub(super) fn tables(lines: &[Line], provenance: &str, redis_version: &str, plan: &Plan) -> String {
     let (mut speeds, mut loads) = (String::new(), String::new());
     for Line { language, peer, outcome } in lines {
         let (speed, load) = match outcome {
@@ -86,7 +86,8 @@ pub(super) fn tables(lines: &[Line], redis_version: &str, plan: &Plan) -> String
         let _ = writeln!(loads, "| {language} | {load} |");
     }
     format!(
-        "Pairs/s of Ticketing / of Redis {redis_version}, and their ratio: medians of {} turns of \
+        "{provenance}. \
+         Pairs/s of Ticketing / of Redis {redis_version}, and their ratio: medians of {} turns of \
          {} ms. A Redis lock that is taken is tried again after 1 ms; Redisson waits for a \
          message.\n\n\
          | client | beside | one caller | one caller, TLS | 16 callers | 16 on one key \
@@ -220,7 +221,8 @@ mod tests {
             Line { language: "c".into(), peer: None, outcome: Err("no gcc".into()) },
         ];
         let plan = Plan { turns: 5, turn_ms: 300, pairs: None, update_docs: false };
-        let text = tables(&lines, "8", &plan);
+        let text = tables(&lines, "Commit 1234abcd, a processor", "8", &plan);
+        assert!(text.starts_with("Commit 1234abcd, a processor. Pairs/s"), "{text}");
         for row in [
             "| go | peer | **0.50** (500 / 1,000) | **0.40** (400 / 1,000) \
              | **4.00** (4,000 / 1,000) | **3.00** (3,000 / 1,000) | 3.0 / 1.0 ms |",

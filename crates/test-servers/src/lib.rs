@@ -13,6 +13,7 @@ mod keys;
 mod login;
 mod output;
 mod process;
+mod provenance;
 pub mod releases;
 #[cfg(unix)]
 mod status;
@@ -32,6 +33,7 @@ pub use keys::{self_signed, server_key};
 pub use login::{Login, read_hello};
 pub use output::{next_line_of, output_of};
 pub use process::Process;
+pub use provenance::{commit, processor_name};
 #[cfg(unix)]
 pub use status::Status;
 pub use storage::{Storage, Syncs};
