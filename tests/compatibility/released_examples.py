@@ -21,11 +21,11 @@ BLOCK = re.compile(
 GO_MODULE = re.compile(r'^go_module = "(.*)"', re.M)
 #: The READMEs' commands build the library in a folder that another check may be using.
 COMMANDS = {
-    r'"\$CLIENT/scripts/example\.sh" (\S+\.c) ': (
-        r"cc -Wall -Wextra -Werror \1 $(pkg-config --cflags --libs ticketing) && ./a.out "
+    r'"\$CLIENT/scripts/example\.sh" (\S+\.c) (?:-lsqlite3 )?': (
+        r"cc -Wall -Wextra -Werror \1 $(pkg-config --cflags --libs ticketing) -lsqlite3 && ./a.out "
     ),
     r'"\$CLIENT/scripts/example\.sh" (\S+\.cpp) ': (
-        r"c++ -std=c++23 -Wall -Wextra -Werror \1 $EXAMPLE_FLAGS && ./a.out "
+        r"c++ -std=c++23 -Wall -Wextra -Werror \1 $EXAMPLE_FLAGS -lsqlite3 && ./a.out "
     ),
     r'"\$CLIENT/scripts/example\.sh" (\S+\.cs) ': r'"$CLIENT/scripts/run-program.sh" \1 ',
 }
