@@ -24,14 +24,14 @@ const LOG_POLL: Duration = Duration::from_millis(10);
 
 /// The words with which `LeaseEnded` names each cause.
 const CAUSES: [(&str, Fate, &[&str]); 4] = [
-    ("overrun", Fate::Overrun, &["the lease of 1 s ended", "key; ask for a longer lease"]),
-    ("hold-overrun", Fate::HoldOverrun, &["the long hold of 4 s ended", "key; raise "]),
+    ("overrun", Fate::Overrun, &["the lease of 1 s ended", "key \"a\"; ask for a longer lease"]),
+    ("hold-overrun", Fate::HoldOverrun, &["the long hold of 4 s ended", "key \"a\"; raise "]),
     (
         "lost-hold",
         Fate::LostHold,
         &[
             "the long hold ended",
-            "key; a renewal failed or an operator freed it, so look for the key",
+            "key \"a\"; a renewal failed or an operator freed it, so look for the key",
         ],
     ),
     (
@@ -130,14 +130,15 @@ impl Case {
 
     /// The table of `clients/BEHAVIOUR.md`: the block's outcome, and whether the loss is logged.
     fn expected(self, language: &str) -> (&'static str, bool) {
-        let unnoticed = if self.has_own_error { "failed" } else { "ok" };
-        match (language, self.fate) {
-            (_, Fate::Kept(_) | Fate::SlowRelease)
-            | ("cpp", Fate::Freed(_) | Fate::FreedInOutage) => (unnoticed, false),
-            ("csharp", _) if self.is_disposer => (unnoticed, true),
-            _ if !self.has_own_error => ("error LeaseEnded", false),
-            _ if self.is_disposer || language == "java" => ("failed attached", false),
-            _ => ("failed", language != "cpp"),
+        // A disposer can't see the block's own error, and logs every loss that it throws.
+        let is_disposer = self.is_disposer || language == "java";
+        match (self.fate, self.has_own_error) {
+            (Fate::Kept(_) | Fate::SlowRelease, false) => ("ok", false),
+            (Fate::Kept(_) | Fate::SlowRelease, true) => ("failed", false),
+            (_, false) => ("error LeaseEnded", is_disposer),
+            (_, true) if !is_disposer => ("failed", language != "cpp"),
+            (_, true) if language == "csharp" => ("error LeaseEnded", true),
+            (_, true) => ("failed attached", true),
         }
     }
 }
