@@ -10,6 +10,8 @@ python3 -B conformance/tests/faulty_clients.py .ci/lib/xtask conformance
 # This builds the one driver that is left.
 .ci/lib/xtask conformance --language rust --group events
 conformance/check-drivers.sh
+# The other long scenarios take minutes. A blocking driver shares this code with its client's other mode, and would need a thread for each call.
+.ci/lib/xtask conformance long --no-build --scenario at-most-16384 --skip-language={c,java,python}-blocking
 .ci/lib/xtask conformance names --no-build
 .ci/lib/xtask conformance live --no-build
 .ci/lib/xtask conformance --released line --no-build --holds 18

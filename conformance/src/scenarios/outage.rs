@@ -219,7 +219,8 @@ async fn count_max(context: TestContext) -> Check {
     same("locks that are released after the outage", BACKGROUND_COUNT_MAX, tokens.len())?;
 
     let held = broker.hold(&mut server, "61", TOKEN).await?;
-    unconfirmed(&mut server, &broker, &held).await.map(drop)
+    broker.drop_ticket(&held).expect("ok").await?;
+    outlast(&mut server).await.map(drop)
 }
 
 async fn time_max(context: TestContext) -> Check {
