@@ -147,7 +147,9 @@ void describe("Redlock", { concurrency: true, timeout: 2 * MINUTE_MS }, () => {
 
   test("logs a server without long holds, and does not report it as a taken lock", async (t) => {
     const { lines, logger } = recorder();
-    const redlock = new Redlock([(await startServer(t, false)).connect()], { holdMax: 600, logger });
+    const broker = (await startServer(t, false)).connect();
+    await broker.ready(20);
+    const redlock = new Redlock([broker], { holdMax: 600, logger });
     await assert.rejects(redlock.acquire(["a"], MINUTE_MS), HoldRefusedError);
     assert.match(lines.join(), /TICKETING_LONG_HOLDS/);
   });

@@ -108,11 +108,15 @@ class MessagesTest < Minitest::Test
                  other_mode(cluster, Server.hello)
   end
 
-  # Returns the error of a broker whose connections are refused. It opens no socket.
+  # Returns the error of a broker whose connections are refused. It opens no socket. While an attempt is under way,
+  # the error describes that attempt instead, so this waits for a pause between two attempts.
   def refused(environment)
     stubbing(Socket, :new, ->(*) { raise Errno::ECONNREFUSED }) do
-      Ticketing.from_env(environment) { |broker| assert_raises(NotConnectedError) { broker.ready(0.2) } }
-    end.message
+      Ticketing.from_env(environment) do |broker|
+        messages = (1..100).lazy.map { assert_raises(NotConnectedError) { broker.ready(0.2) }.message }
+        messages.grep_v(/still being/).first
+      end
+    end
   end
 
   def test_a_refused_connection_says_if_its_address_is_the_default
