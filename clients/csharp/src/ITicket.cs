@@ -37,7 +37,7 @@ namespace Ticketing
         /// <summary>Calls <see cref="ReleaseAsync"/>, and reports neither its failure nor a lost lock.</summary>
         /// <remarks>
         /// To have <c>await using</c> throw <see cref="LeaseEndedException"/> as it does for a <see cref="Ticket"/>, implement this
-        /// method. A wrapper should call the real ticket's <see cref="Ticket.DisposeAsync"/>.
+        /// method. A wrapper should forward both this method and <see cref="Abandon"/> to the real ticket.
         /// </remarks>
         /// <returns>A task that completes when the release has ended.</returns>
         async ValueTask IAsyncDisposable.DisposeAsync()

@@ -97,6 +97,8 @@ public interface LockTicket extends AutoCloseable {
      * }
      * }</pre>
      *
+     * <p>If your class wraps a {@link Ticket}, forward this method to it, because only the real ticket logs the loss.
+     *
      * @throws TicketingException.LeaseEnded if the lock {@linkplain #isLost() was lost}, so another client may have
      *     held it during your work
      */
