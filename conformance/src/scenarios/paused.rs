@@ -1,11 +1,11 @@
 //! A waiter is paused until after its answer grace. The server may have granted the key in the
 //! meantime, so the request must be withdrawn, even if its connection is lost and the program ends.
 
-use super::timing;
+use super::at_most;
 use crate::clock;
 use crate::driver::Pending;
 use crate::failure::{Check, fail};
-use crate::limits::{ANSWER_GRACE, QUIET_TIME};
+use crate::limits::{ANSWER_GRACE, LATENESS_MAX, QUIET_TIME};
 use crate::mock::frame::answer;
 use crate::suite::scenario::{Group, Scenario, TestContext};
 use crate::suite::warm_up::probe;
@@ -41,13 +41,15 @@ pub(super) fn scenarios() -> Vec<Scenario> {
 }
 
 /// Keeps the stopped driver waiting beyond the answer grace, and checks that its call then ends.
-async fn wake_after_grace(context: &TestContext, call: &mut Pending) -> Check {
+async fn wake_after_grace(context: &TestContext, call: &mut Pending, is_cut: bool) -> Check {
     tokio::time::sleep(WAIT + ANSWER_GRACE + OVERRUN).await;
 
     let woken = clock::now();
     context.signal("CONT").await?;
     let outcome = call.expect("error Indeterminate").await?;
-    timing("the call's end after the pause", Duration::ZERO, woken, outcome.at)
+    // Unless a socket wakes it, a client in `ppoll` first sleeps for the rest of its timeout.
+    let limit = if is_cut { LATENESS_MAX } else { WAIT + LATENESS_MAX };
+    at_most("the call's end after the pause", limit, woken, outcome.at)
 }
 
 /// The connection shows signs of life. Otherwise the client would close it as silent, and withdraw
@@ -61,7 +63,7 @@ async fn still_connected(context: TestContext, option: &str) -> Check {
     probe(&mut server, &broker).await?;
 
     context.signal("STOP").await?;
-    wake_after_grace(&context, &mut call).await?;
+    wake_after_grace(&context, &mut call, false).await?;
     server.withdrawal(acquire.conn, acquire.id()).await.map(drop)
 }
 
@@ -77,7 +79,7 @@ async fn paused(context: TestContext, option: &str, loss: Loss) -> Check {
     if loss == Loss::DuringPause {
         server.cut_all();
     }
-    wake_after_grace(&context, &mut call).await?;
+    wake_after_grace(&context, &mut call, loss == Loss::DuringPause).await?;
 
     if loss == Loss::AfterWaking {
         server.cut_all();

@@ -1,6 +1,6 @@
 //! Group `tls`: which certificates a client accepts, over TLS 1.2 and 1.3.
 //!
-//! The scenarios' CA is one of the system's, so each client that is given another CA file also shows
+//! The scenarios' CA is one of the system's, so a client with another CA file also has to show
 //! that it trusts only that file.
 
 use crate::failure::{Check, fail, same_bytes};
