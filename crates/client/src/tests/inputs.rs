@@ -2,22 +2,31 @@
 
 use super::*;
 use crate::Event;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::{Arc, mpsc};
 use ticketing_auth::SINGLE_FINGERPRINT;
 use ticketing_wire_codec::Mode;
 
 const TOKEN: &str = "0123456789abcdef";
+/// The real time in which the broker must connect, or report that its connections were refused.
+const REPORT_TIME_MAX: Duration = Duration::from_secs(20);
 
 /// Connects to a server with this token. Returns the result and the number of reported failures.
 async fn connects(builder: BrokerBuilder, accepted: &str) -> (Result<(), Error>, usize) {
     let failure_count = Arc::new(AtomicUsize::new(0));
     let counter = Arc::clone(&failure_count);
+    let (report, reports) = mpsc::channel();
     let builder = builder.address("localhost:1").listener(move |event| {
         if matches!(event, Event::Disconnected { .. }) {
             counter.fetch_add(1, Ordering::Relaxed);
         }
+        let _ = report.send(());
     });
+
+    // A token file is read on a thread that the paused clock doesn't wait for. It does wait for
+    // this task, which ends when both connections have reported.
+    tokio::task::spawn_blocking(move || [(); 2].map(|()| reports.recv_timeout(REPORT_TIME_MAX)));
+
     let (broker, mut network) = network(builder, BUFFER_SIZE_BYTES);
     let token = ClientToken::new(accepted.as_bytes()).expect("valid");
     let server = tokio::spawn(async move {
