@@ -108,8 +108,8 @@ class MessagesTest < Minitest::Test
                  other_mode(cluster, Server.hello)
   end
 
-  # Returns the error of a broker whose connections are refused. It opens no socket. While an attempt is under way,
-  # the error describes that attempt instead, so this waits for a pause between two attempts.
+  # Returns the error of a broker whose connections are refused. It opens no socket. While an attempt is
+  # under way, the error describes that attempt instead, so this waits for a pause between two attempts.
   def refused(environment)
     stubbing(Socket, :new, ->(*) { raise Errno::ECONNREFUSED }) do
       Ticketing.from_env(environment) do |broker|
