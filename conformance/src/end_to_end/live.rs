@@ -5,12 +5,13 @@ use crate::clock;
 use crate::driver::registry::Language;
 use crate::driver::{Driver, Pending};
 use crate::failure::{Check, Failure, fail, same};
+use crate::losses::line::queue::status_shows;
 use crate::mock::tls::Authority;
 use crate::process::cluster::ClusterProcess;
 use crate::process::server::{ServerProcess, fast_directory};
 use crate::suite::scenario::{Broker, TestContext, options_of};
 use std::collections::BTreeMap;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::{Duration, Instant};
@@ -32,8 +33,6 @@ const COUNTED: Duration = Duration::from_secs(8);
 const SHARE_TOLERANCE: f64 = 0.10;
 /// Rounds of [`check_order`].
 const ROUND_COUNT: usize = 3;
-/// Time for a request to reach the queue.
-const QUEUE_PAUSE: Duration = Duration::from_millis(150);
 const WAIT: Duration = Duration::from_secs(60);
 /// Longer than the whole test, so that a lock without a holder would stop it.
 const LEASE_SECONDS: u32 = 120;
@@ -66,11 +65,14 @@ pub(crate) struct Results {
 
 /// Tests a single server. The drivers must have been built.
 pub(crate) async fn single(languages: &[Language]) -> Check<Results> {
-    let server = ServerProcess::start(&[]).await.map_err(server_failure)?;
+    let directory = fast_directory()?;
+    let socket = directory.path().join("admin");
+    let arguments = ["--admin-socket", &socket.to_string_lossy()];
+    let server = ServerProcess::start(&arguments).await.map_err(server_failure)?;
     let options = format!("addrs={} mode=single", server.address);
     let clients = clients(languages, &options, false).await?;
     let mut failures = Vec::new();
-    let shares = run(&clients, WARM_UP, async { Ok(()) }, &mut failures).await?;
+    let shares = run(&clients, &socket, WARM_UP, async { Ok(()) }, &mut failures).await?;
     failures.extend(server.stop().await.map_err(server_failure).err());
     Ok(Results { name: "single", shares, failures })
 }
@@ -81,11 +83,12 @@ pub(crate) async fn cluster(languages: &[Language]) -> Check<Results> {
     let options = format!("addrs={} {}", cluster.addresses(), options_of(&cluster.identity));
     let clients = clients(languages, &options, true).await?;
     let mut failures = Vec::new();
+    let socket = cluster.leader().await.map_err(server_failure)?;
     let kill = async {
         tokio::time::sleep(WARM_UP).await;
         cluster.kill_leader().await.map_err(server_failure)
     };
-    let shares = run(&clients, WARM_UP + RECOVERY, kill, &mut failures).await?;
+    let shares = run(&clients, &socket, WARM_UP + RECOVERY, kill, &mut failures).await?;
     Ok(Results { name: "cluster", shares, failures })
 }
 
@@ -113,12 +116,13 @@ async fn clients(
 /// Checks the order of grants, then lets all clients compete while `event` happens.
 async fn run(
     clients: &[Client],
+    admin_socket: &Path,
     warm_up: Duration,
     event: impl Future<Output = Check>,
     failures: &mut Vec<Failure>,
 ) -> Check<BTreeMap<String, Vec<u64>>> {
     for round in 0..ROUND_COUNT {
-        failures.extend(check_order(clients, round).await.err());
+        failures.extend(check_order(clients, admin_socket, round).await.err());
     }
     let (shares, event) = tokio::join!(contend(clients, warm_up, failures), event);
     event?;
@@ -144,7 +148,7 @@ impl Results {
 
 /// While one client holds the key, each client queues twice, in a known order. Checks that the lock
 /// is granted in that order.
-async fn check_order(clients: &[Client], round: usize) -> Check {
+async fn check_order(clients: &[Client], admin_socket: &Path, round: usize) -> Check {
     let key = format!("6f72646572{:02x}", 0x61 + round);
     let Some(first) = clients.get(round % clients.len().max(1)) else {
         return fail("at least one client", "none");
@@ -155,7 +159,7 @@ async fn check_order(clients: &[Client], round: usize) -> Check {
     for place in 0..clients.len() * 2 {
         let client = (place * (round + 1) + round) % clients.len();
         queued.push((client, clients[client].acquire(&key)));
-        tokio::time::sleep(QUEUE_PAUSE).await;
+        status_shows(admin_socket, "waiters", queued.len()).await?;
     }
     first.broker.release(&held).expect("released").await?;
     let mut last = 0;

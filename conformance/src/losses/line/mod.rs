@@ -5,7 +5,7 @@ mod client;
 mod holds;
 mod order;
 mod pauses;
-mod queue;
+pub(crate) mod queue;
 mod waits;
 
 use super::drivers;

@@ -38,7 +38,7 @@ pub(super) struct Order {
 }
 
 /// Waits until the status at an admin socket has this value, and returns the time.
-pub(super) async fn status_shows(socket: &Path, name: &str, value: usize) -> Check<Instant> {
+pub(crate) async fn status_shows(socket: &Path, name: &str, value: usize) -> Check<Instant> {
     let end = clock::now() + STEP_LIMIT;
     loop {
         let socket = socket.to_owned();
