@@ -9,6 +9,7 @@ use crate::limits::{TOKEN_BLOCK_SIZE, TOKEN_LIMIT, TOKENS_PER_MILLISECOND, UNIX_
 use crate::storage::directory::{Origin, StateError};
 use crate::storage::durable::Logged;
 use crate::storage::foreign::ForeignLocks;
+use crate::storage::port_note::Note;
 use crate::storage::single::{Predecessor, RunEnd};
 use clap::Parser;
 use std::sync::LazyLock;
@@ -143,6 +144,57 @@ fn a_single_server_covers_the_leases_and_tokens_of_every_source() {
     );
 }
 
+/// The port's last server has begun with `token`, and has leases that end at `until`.
+#[test]
+fn a_single_server_waits_for_the_note_only_if_its_record_is_older() {
+    let now = UNIX_MILLISECONDS_MIN;
+    for_all!(
+        (choice, _) in choices(),
+        own in sources().filter(|own| own.is_none() || choice.directory.is_some()),
+        end in [RunEnd::Crashed, RunEnd::Stopped, RunEnd::Unknown],
+        token in [0, 77, 78, CLOCK_TOKEN, 2 * CLOCK_TOKEN],
+        (until, left) in [
+            (now - 1, Duration::ZERO),
+            (now, Duration::ZERO),
+            (now + 40_000, Duration::from_secs(40)),
+            // The clock was set back, or the server has crashed.
+            (now + 3_600_000, LONGEST),
+            (u64::MAX, LONGEST),
+        ],
+        {
+            let case = format!("{choice:?}, {own:?} {end:?}, noted {token} {until}");
+            let start = |note| {
+                let choice = StateChoice { note, ..choice.clone() };
+                decide(facts(&choice, own.as_ref().map(|own| record(own, end)), None))
+            };
+            let (Ok(without), Ok(plan)) = (start(Note::default()), start(Note { token, until }))
+            else {
+                assert!(start(Note::default()).is_err(), "a note stops no start: {case}");
+                assert!(start(Note { token, until }).is_err(), "nor allows one: {case}");
+                continue;
+            };
+
+            let is_older = own.as_ref().map_or(0, |own| own.token) < token;
+            let is_for_tests = choice.is_explicit && choice.on_missing == OnMissingState::Grant;
+            if !is_older || left.is_zero() || is_for_tests {
+                assert_eq!(format!("{plan:?}"), format!("{without:?}"), "{case}");
+                continue;
+            }
+
+            assert_eq!(plan.wait, without.wait.max(left), "{case}");
+            assert_eq!(plan.previous.table.is_some(), without.previous.table.is_some(), "{case}");
+            assert!(lease_time(plan.record().lease_seconds_max) >= left, "a crash: {case}");
+            let is_explained = format!("{:?}", plan.remarks).contains("last server on this port");
+            let is_damaged = own.is_some() && end == RunEnd::Unknown;
+            assert_eq!(is_explained, choice.directory.is_some() && !is_damaged, "{case}");
+
+            // The noted run's record must look older, and a note must not move the tokens ahead.
+            assert!(plan.token_floor > token.min(CLOCK_TOKEN) + TOKEN_BLOCK_SIZE, "{case}");
+            assert!(plan.token_floor >= without.token_floor && plan.lead <= without.lead, "{case}");
+        }
+    );
+}
+
 /// A durable server has crashed. Its last token is that of the clock.
 #[test]
 fn a_log_that_is_not_resumed_is_covered_and_leaves_no_token_ahead_of_the_clock() {
@@ -155,11 +207,15 @@ fn a_log_that_is_not_resumed_is_covered_and_leaves_no_token_ahead_of_the_clock()
         is_damaged in [false, true],
         discards_locks in [false, true],
         cluster in sources().filter(|it| it.as_ref().is_none_or(|it| it.token <= CLOCK_TOKEN)),
+        // The port's note is the run's own, or that of a later server that has crashed.
+        noted in [77, 78],
         {
             let record: Option<Predecessor> = record(in_log());
+            let note = Note { token: noted, until: u64::MAX };
+            let choice = StateChoice { note, ..choice.clone() };
             let case = format!("{record:?} {lease:?} {is_damaged} {discards_locks} {cluster:?}");
             let is_intact = record.as_ref().is_some_and(|run| run.end == RunEnd::InLog)
-                && !is_damaged && !discards_locks;
+                && !is_damaged && !discards_locks && noted == 77;
             let log = match is_damaged {
                 true => Logged { token: CLOCK_TOKEN - TOKEN_BLOCK_SIZE, time_left: None },
                 false => Logged { token: CLOCK_TOKEN, time_left: Some(lease) },
@@ -172,14 +228,15 @@ fn a_log_that_is_not_resumed_is_covered_and_leaves_no_token_ahead_of_the_clock()
                 Ok(plan) if plan.previous.end != RunEnd::InLog => plan,
                 // The server resumes the log, or leaves it for a durable one.
                 Ok(_) | Err(StartError::State(StateError::InLog(_))) => {
-                    assert!(cluster.is_none() && !discards_locks, "{case}");
+                    assert!(cluster.is_none() && !discards_locks && noted == 77, "{case}");
                     continue;
                 }
                 Err(error) => panic!("{case}: {error}"),
             };
 
             let own = if is_intact { lease } else { LONGEST };
-            assert_eq!(plan.wait, cluster.map_or(own, |it| it.time_left.max(own)), "{case}");
+            let wait = cluster.as_ref().map_or(own, |it| it.time_left.max(own));
+            assert_eq!(plan.wait, wait, "{case}");
             assert!(plan.token_floor >= CLOCK_TOKEN, "{case}");
             // Otherwise tokens would fall in the next new directory or cluster.
             assert_eq!(plan.lead, Duration::ZERO, "{case}");
