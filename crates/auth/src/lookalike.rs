@@ -18,9 +18,22 @@ const BRACKETS: [(&str, &str); 11] = [
     ("[", "]"),
     ("{", "}"),
 ];
-/// Typical placeholder phrases in example configurations, in lower case and without separators.
-const PHRASES: [&str; 7] =
-    ["changeme", "changethis", "placeholder", "replaceme", "replacewith", "tokenhere", "yourtoken"];
+/// Phrases of example configurations, and of what a script prints when it fails to fetch a secret.
+/// They are in lower case and without separators.
+const PHRASES: [&str; 12] = [
+    "changeme",
+    "changethis",
+    "denied",
+    "exception",
+    "notfound",
+    "placeholder",
+    "replaceme",
+    "replacewith",
+    "securestring",
+    "tokenhere",
+    "undefined",
+    "yourtoken",
+];
 const EXTENSIONS: [&str; 4] = [".key", ".secret", ".token", ".txt"];
 /// A `#` followed by at least this many hex digits is treated as a commented-out token.
 const HEX_DIGIT_COUNT_MIN: usize = 32;
@@ -151,6 +164,11 @@ mod tests {
             "CHANGE_ME_BEFORE_THE_START",
             "put-your-token-here",
             "xxxxxxxx-xxxx-xxxx",
+            "ThrottlingException",
+            "PERMISSION_DENIED",
+            "ParameterNotFound",
+            "shop-token-undefined",
+            "System.Security.SecureString",
         ];
         for (texts, kind) in [
             (&comments[..], Lookalike::Comment),

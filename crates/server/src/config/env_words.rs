@@ -33,6 +33,21 @@ pub(super) fn split_comment(text: &str) -> (&str, &str) {
     text.split_at(start.map_or(text.len(), |(at, _)| at))
 }
 
+/// Returns `text` up to the first comment that isn't in quotes.
+pub(super) fn before_comment(text: &str) -> &str {
+    let mut rest = text;
+    while let Some(first) = rest.chars().next() {
+        let before = &text[..text.len() - rest.len()];
+        rest = &rest[first.len_utf8()..];
+        match first {
+            '#' if before.ends_with(char::is_whitespace) => return before,
+            '"' | '\'' => rest = after_quote(rest, first).unwrap_or(rest),
+            _ => {}
+        }
+    }
+    text
+}
+
 /// Replaces each quoted part of `text` with empty quotes. A quote that isn't closed is plain text.
 pub(super) fn without_quoted(mut text: &str) -> String {
     let mut plain = String::new();

@@ -4,7 +4,7 @@
 
 use super::Settings;
 use super::check::PREFIX;
-use super::env_words::{split_comment, without_quoted};
+use super::env_words::{before_comment, split_comment, without_quoted};
 use clap::CommandFactory;
 use ticketing_engine::limits::OLD_LEASES_WAIT_SECONDS;
 
@@ -14,8 +14,16 @@ pub(super) const STATE_DIR: &str = "TICKETING_STATE_DIR";
 /// comment after it has swallowed one of the server's settings.
 pub(super) fn fault(name: &str, value: &str) -> Option<String> {
     // Only a systemd unit has such lines. In an env file, they set a variable of this name.
+    if name == "EnvironmentFile" {
+        return Some(format!(
+            "`EnvironmentFile=` only works in a systemd unit, so that file is not read; delete \
+             this line, and copy the file's settings here if you need them. If that changes \
+             {STATE_DIR}, and the server has already run with this file, {}",
+            leave_state_dir()
+        ));
+    }
     if name == "Environment"
-        && let (assignments, _) = split_comment(value)
+        && let assignments = before_comment(value)
         && let Some(setting) = find_setting(assignments, |_| true)
     {
         return Some(format!(

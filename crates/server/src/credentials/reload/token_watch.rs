@@ -90,8 +90,8 @@ impl TokenWatch {
         for fault in &self.in_force.faults {
             error!(
                 target: log_targets::CREDENTIAL_FILES,
-                "{fault}. What was read before stays in force, unless the file still revokes \
-                 it; `status` counts the tokens in use"
+                "{fault}. {}; `status` counts the tokens in use",
+                fault.consequence()
             );
         }
     }

@@ -29,8 +29,8 @@ impl Deletions {
             {
                 let fault = format!(
                     "{} has taken over lines of {gone}; put the line `application {gone}` back, or \
-                     delete all its lines. To merge the two, move the lines first, and delete \
-                     {gone} after a reload",
+                     delete all its lines. To merge the two, put that line back, move the token \
+                     lines, copy the prefixes, and delete {gone} after a reload",
                     heir.section.name
                 );
                 return Err(edited.message(heir.section.line, &fault));

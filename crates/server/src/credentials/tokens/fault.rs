@@ -14,6 +14,8 @@ pub struct Fault {
     pub(crate) text: String,
     /// The role whose token file can't be used. `None` for any other fault.
     pub(super) role: Option<Role>,
+    /// Whether a reload has kept everything that the file gave before.
+    pub(super) is_ignored: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -28,7 +30,17 @@ pub(super) enum FaultKind {
 
 impl Fault {
     pub(super) const fn mistake(text: String) -> Self {
-        Self { kind: FaultKind::Mistake, text, role: None }
+        Self { kind: FaultKind::Mistake, text, role: None, is_ignored: false }
+    }
+
+    /// What a reload has done about the fault.
+    pub(crate) const fn consequence(&self) -> &'static str {
+        match self.is_ignored {
+            true => "What was read before stays in force",
+            false => {
+                "The file adds nothing new, and whatever it no longer lists has stopped working"
+            }
+        }
     }
 
     /// Whether only an edit can help. The other faults may just last until a disk is mounted or a

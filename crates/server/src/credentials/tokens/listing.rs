@@ -45,20 +45,23 @@ impl TokenListing {
     }
 
     /// Takes those of the `earlier` tokens that stay in force although their file can't be used.
-    pub(super) fn keep_listed(&mut self, earlier: &[TokenForms], content: &Content) {
+    /// Returns whether the file has been ignored, so that it has revoked nothing.
+    pub(super) fn keep_listed(&mut self, earlier: &[TokenForms], content: &Content) -> bool {
         let is_unchanged = match FaultKind::of(content) {
             FaultKind::Unreadable => !matches!(self.role, Role::NamedOperator(_)),
             // A failed `command >FILE` leaves an empty file, which must not lock every client out.
-            FaultKind::Empty => self.line.is_none(),
+            FaultKind::Empty => matches!(self.role, Role::Client | Role::Peer),
             FaultKind::Mistake | FaultKind::OnlyComments => false,
         };
 
         let text = String::from_utf8_lossy(content.as_deref().unwrap_or_default());
         self.tokens = earlier.iter().filter_map(|token| token.listed_in(&text)).collect();
         // A node without a peer token couldn't reach the others.
-        if is_unchanged || self.role == Role::Peer && self.tokens.is_empty() {
+        let is_ignored = is_unchanged || self.role == Role::Peer && self.tokens.is_empty();
+        if is_ignored {
             self.tokens = earlier.to_vec();
         }
+        is_ignored
     }
 
     /// The warning to give instead of a fault, if an unusable file is a way to revoke this role.
@@ -66,6 +69,9 @@ impl TokenListing {
         match &self.role {
             role @ Role::NamedOperator(_) if self.tokens.is_empty() => {
                 Some(format!("{role} is disabled: {text}"))
+            }
+            Role::Operator if matches!(kind, FaultKind::Empty | FaultKind::OnlyComments) => {
+                Some(format!("{}: the file has no token, so it admits nobody", self.setting))
             }
             Role::Application(_) if kind == FaultKind::OnlyComments => Some(text.into()),
             _ => None,

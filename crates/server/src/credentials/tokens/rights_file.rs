@@ -95,8 +95,8 @@ impl Section {
         let name = &self.name;
         if let [_, _, (line, _), _, ..] = self.groups[..] {
             let fault = format!(
-                "{name} has a second group of tokens and keys here; add an `application` line to \
-                 separate the groups, or list the tokens together"
+                "{name} has a second group of tokens and keys here; add the `application` line that \
+                 is missing between the groups, or delete all the lines of that application"
             );
             return Some((line, fault));
         }

@@ -164,10 +164,9 @@ impl Roster {
             }
             Err(text) => {
                 let kind = FaultKind::of(content);
-                self.faults.push(Fault { kind, text, role: None });
-                if let (Some(rights), Ok(bytes)) = (&mut self.rights, content)
-                    && kind != FaultKind::Empty
-                {
+                let lines = content.as_ref().ok().filter(|_| kind != FaultKind::Empty);
+                self.faults.push(Fault { kind, text, role: None, is_ignored: lines.is_none() });
+                if let Some((rights, bytes)) = self.rights.as_mut().zip(lines) {
                     rights.drop_deleted_lines(bytes);
                 }
             }
@@ -187,26 +186,34 @@ impl Roster {
         is_reachable: bool,
         read: &mut Read<'_>,
     ) {
-        self.faults.extend(refusal.map(|(_, text)| Fault::mistake(text.clone())));
-        let Some(path) = listing.path.clone() else { return self.listings.push(listing) };
+        let refused = refusal.map(|(_, text)| Fault::mistake(text.clone()));
+        let Some(path) = listing.path.clone() else {
+            self.faults.extend(refused);
+            return self.listings.push(listing);
+        };
 
         let content = read(&path);
         let earlier = earlier.map(|earlier| &earlier.tokens[..]);
         let parsed = listing.parse(&path, &content, is_reachable, earlier);
-        match &parsed {
+        let is_ignored = match &parsed {
             Ok(list) if refusal.is_none() => {
                 self.warnings.extend(list.warnings().iter().map(|it| listing.message(it)));
                 listing.tokens = list.tokens().to_vec();
+                false
             }
             _ => listing.keep_listed(earlier.unwrap_or_default(), &content),
-        }
+        };
 
+        self.faults.extend(refused.map(|fault| Fault { is_ignored, ..fault }));
         if let Err(text) = parsed {
             let kind = FaultKind::of(&content);
             let role = Some(listing.role.clone());
             match listing.revocation(kind, &text) {
                 Some(warning) => self.warnings.push(listing.message(&warning)),
-                None => self.faults.push(Fault { kind, text: listing.message(&text), role }),
+                None => {
+                    let text = listing.message(&text);
+                    self.faults.push(Fault { kind, text, role, is_ignored });
+                }
             }
         }
         self.listings.push(listing);

@@ -54,8 +54,8 @@ impl OperatorLine {
     pub(super) fn warnings(&self) -> impl Iterator<Item = String> {
         let no_keys = self.mistake.map(|mistake| {
             format!(
-                "operator {} has no keys, because {mistake}; list the prefixes without spaces, as \
-                 in shop/,order- and begin a comment with #",
+                "operator {} has no keys, because {mistake}; to revoke this operator, delete its \
+                 line. To give it keys, end the line with prefixes such as shop/,order-",
                 self.name
             )
         });
