@@ -8,7 +8,7 @@
 
 use crate::driver::{Shared, describe_no_space};
 use crate::limits::{
-    DISK_RETRY_PAUSE, DISK_SPACE_PAUSE, DISK_SPACE_STEP_SIZE_BYTES, DISK_TIME_MAX,
+    DISK_RETRY_PAUSE, DISK_SPACE_PAUSE, DISK_SPACE_STEP_SIZE_BYTES, DISK_TIME_MAX, SAVE_TIME_MAX,
 };
 use crate::log_targets;
 use crate::storage::directory::StateError;
@@ -20,7 +20,7 @@ use std::sync::mpsc::{Sender, channel};
 use std::thread;
 use ticketing_engine::requests::{Durability, FinalState, Persisted};
 use tokio::sync::oneshot;
-use tokio::time::{self, Instant};
+use tokio::time;
 use tracing::{error, info, warn};
 
 pub(crate) const NO_ANSWER: &str = "the disk is not responding";
@@ -134,14 +134,13 @@ impl Disk {
         }
     }
 
-    /// Saves a stopped server's locks for the next start, and stops waiting for the disk at
-    /// `until`.
-    pub(crate) async fn record_stop(&self, stopped: FinalState, until: Instant) {
+    /// Saves a stopped server's locks for the next start, and waits up to [`SAVE_TIME_MAX`].
+    pub(crate) async fn record_stop(&self, stopped: FinalState) {
         let locks = stopped.table.grant_count();
         let written = self.run(move |state| {
             state.write_stopped(&stopped).map_err(|error| error.describe(state.origin()))
         });
-        let reason = match time::timeout_at(until, written).await {
+        let reason = match time::timeout(SAVE_TIME_MAX, written).await {
             Ok(Ok(())) => {
                 return info!(
                     target: log_targets::SINGLE_DISK,

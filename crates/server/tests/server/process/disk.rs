@@ -8,8 +8,10 @@ use std::io::Write;
 use std::os::unix::fs::symlink;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
+use std::thread::sleep;
 use std::time::Duration;
 use tempfile::TempDir;
+use ticketing_server::limits::SHUTDOWN_TIME_MAX;
 use ticketing_wire_codec::{ErrorCode, Reply};
 
 /// A server with a state directory and an admin socket.
@@ -116,13 +118,34 @@ fn a_disk_that_hangs_delays_only_what_needs_it_and_no_stop() {
 
     let start = now();
     rig.server.stop();
-    assert!(start.elapsed() < Duration::from_secs(8), "{:?}", start.elapsed());
+    assert!(start.elapsed() < Duration::from_secs(15), "{:?}", start.elapsed());
     obstacle.remove();
     // The locks could not be recorded, so the next server waits for them.
     let server = Server::start(&["--state-dir", rig.home.path().to_str().expect("text")]);
     let mut client = Client::open(server.address());
     client.send(&acquire(1, 0, 1, "other"));
     assert_eq!(client.receive(), refused(1));
+}
+
+#[test]
+fn a_stop_outwaits_a_slow_disk_and_saves_the_locks() {
+    let rig = Rig::start();
+    let mut client = Client::open(rig.server.address());
+    client.take(1, "saved", 60);
+    let obstacle = rig.obstruct(pipe);
+    client.send(&acquire(2, 0, 250, "longer"));
+    assert_eq!(client.receive(), refused(2));
+
+    rig.server.signal("TERM");
+    sleep(SHUTDOWN_TIME_MAX + Duration::from_secs(1));
+    let _other_end =
+        fs::File::options().read(true).write(true).open(obstacle.remove()).expect("ours");
+    rig.server.wait();
+
+    let server = Server::start(&["--state-dir", rig.home.path().to_str().expect("text")]);
+    let mut client = Client::open(server.address());
+    client.send(&acquire(1, 0, 1, "saved"));
+    assert_eq!(client.receive(), Reply::TimedOut { request_id: id(1) });
 }
 
 #[test]
