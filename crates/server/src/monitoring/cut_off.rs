@@ -9,8 +9,8 @@ use ticketing_engine::cluster::health::status::NodeStatus;
 use ticketing_lock_core::Instant;
 use tracing::warn;
 
-const REMEDY: &str =
-    "check the leader's firewall, its certificate and its address in the client's URL";
+const REMEDY: &str = "check the leader's firewall, its certificate, its address in the client's \
+    URL, and that it accepts the client's token";
 
 /// Formats the warning about a cut-off client for the status and the live page.
 pub(crate) fn warning(cut_off: &CutOffClient, shows_names: bool) -> String {

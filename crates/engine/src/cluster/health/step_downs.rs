@@ -33,7 +33,7 @@ impl fmt::Display for Reason {
         match *self {
             Self::Unreachable => f.write_str(
                 "clients can reach other nodes but not this one; check its firewall, its \
-                 certificate and its address in the clients' URL",
+                 certificate, its address in the clients' URL, and that it accepts their token",
             ),
             Self::Slow { sync, round_trip, better } => write!(
                 f,

@@ -185,9 +185,9 @@ fn held_ms(state: &KeyState<'_>) -> Option<u64> {
     state.holder.map(|holder| holder.held.as_millis() as u64)
 }
 
-/// Whether the waiters at the front of the key's queue are all standbys: callers in a long wait
-/// behind a holder that renews its lease. The protocol doesn't mark long waits, so any request with
-/// the maximum wait time counts as one.
+/// Whether the key's waiters are known to be all standbys: callers in a long wait behind a holder
+/// that renews its lease. The protocol doesn't mark long waits, so any request with the maximum
+/// wait time counts as one.
 fn has_only_standbys(state: &KeyState<'_>, table: &LockTable, now: Instant) -> bool {
     let holder = state.holder.or_else(|| table.blocker_of(state.key, now)?.holder);
     if !holder.is_some_and(|holder| holder.is_long_hold) {
@@ -195,11 +195,12 @@ fn has_only_standbys(state: &KeyState<'_>, table: &LockTable, now: Instant) -> b
     }
     let mut are_long_waits = true;
     let front = QueuePlace::default();
-    table.visit_waiters(state.key, front, PAGE_STANDBY_LOOK_COUNT_MAX, now, |waiter| {
-        are_long_waits &=
-            (waiter.waited + waiter.wait_left).as_secs() >= u64::from(WAIT_SECONDS_MAX);
-    });
-    are_long_waits
+    let unread =
+        table.visit_waiters(state.key, front, PAGE_STANDBY_LOOK_COUNT_MAX, now, |waiter| {
+            are_long_waits &=
+                (waiter.waited + waiter.wait_left).as_secs() >= u64::from(WAIT_SECONDS_MAX);
+        });
+    are_long_waits && unread.is_none()
 }
 
 #[cfg(test)]

@@ -224,8 +224,12 @@ fn the_page_tells_standbys_from_the_callers_of_a_stuck_key() {
     let (server, http) = start(&["--long-holds", "true"]);
     let mut client = Client::open(server.address());
     let shards = (0..12).map(|number| (format!("shard-{number}"), true, vec![255; 20]));
-    let stuck = [("hung".into(), true, vec![255, 254]), ("lease".into(), false, vec![255])];
-    for ((key, is_long_hold, waits), number) in shards.chain(stuck).zip((1..).step_by(100)) {
+    let stuck = [
+        ("too-long-to-read".into(), true, vec![255; 256]),
+        ("hung".into(), true, [vec![255; 20], vec![254]].concat()),
+        ("lease".into(), false, vec![255]),
+    ];
+    for ((key, is_long_hold, waits), number) in shards.chain(stuck).zip((1..).step_by(1_000)) {
         let token = client.take(number, &key, 250);
         if is_long_hold {
             client.send(&renewal(number + 1, token, &key));
@@ -235,10 +239,10 @@ fn the_page_tells_standbys_from_the_callers_of_a_stuck_key() {
             client.send(&acquire(request, wait, 250, &key));
         }
     }
-    eventually("stuck keys come first", || live(http)["longest_lines"][1]["key"] == "lease");
+    eventually("stuck keys come first", || live(http)["longest_lines"][2]["key"] == "lease");
     let shown = live(http);
-    assert_eq!(shown["longest_lines"][0]["key"], "hung");
-    for (rank, expected) in [false, false, true].into_iter().enumerate() {
+    assert_eq!(shown["longest_lines"][1]["key"], "hung");
+    for (rank, expected) in [false, false, false, true].into_iter().enumerate() {
         assert_eq!(shown["longest_lines"][rank]["has_only_standbys"], expected, "{shown}");
     }
     assert_eq!(shown["oldest_holders"][0]["has_only_standbys"], true);

@@ -104,7 +104,7 @@ function* outageFindings({ ready, waiting_for, draining, cluster, samples, conne
   }
   if (goesOn("misses_clients")) {
     const text = "The other nodes keep redirecting clients to this one, but none are arriving.";
-    yield bad("Clients cannot reach the leader", `${text} Run “ticketing-server step-down” here, and check the firewall.`);
+    yield bad("Clients cannot reach the leader", `${text} Run “ticketing-server step-down” here, and check its firewall and tokens.`);
   }
 }
 

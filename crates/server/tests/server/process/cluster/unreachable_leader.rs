@@ -29,7 +29,7 @@ fn the_leader_hands_over_to_that_follower_and_says_why() {
     let mut cluster = Cluster::new();
     let (leader, http, mut client) = start(&mut cluster, &[]);
     eventually("the follower grants", || is_granted(&mut client));
-    cluster.wait_for_log(leader, &["WARN", "steps down", "firewall"]);
+    cluster.wait_for_log(leader, &["WARN", "steps down", "firewall", "token"]);
     eventually("it is counted", || metric(http, STEP_DOWNS) >= Some(1.0));
 }
 
