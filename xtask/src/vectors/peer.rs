@@ -93,7 +93,7 @@ pub(super) fn cases() -> Vec<(&'static str, Vec<u8>)> {
         ("peer-006-prepare", new().fixed(1, u64::MAX).bytes(2, &incarnations).frame(4)),
         ("peer-007-promise", new().fixed(1, u64::MAX).frame(5)),
         ("peer-008-removed", new().number(1, 1 << 8 | 4).frame(7)),
-        ("peer-009-status-fresh", fresh_status(new().number(1, 1))),
+        ("peer-009-status-fresh", new().number(1, 1).frame(8)),
         ("peer-010-status-member", {
             // The leader's slot is encoded even if it is 0.
             let mut status = new().fixed(2, 5).number(3, 1 << 8 | 1);
@@ -125,7 +125,7 @@ pub(super) fn cases() -> Vec<(&'static str, Vec<u8>)> {
             status_with(report.fixed(4, 3).fixed(5, u64::MAX).number(6, 300))
         }),
         ("peer-022-heartbeat-unneeded", raft(8, new().number(1, 300).number(2, 299))),
-        ("peer-024-status-begins-again", fresh_status(new().number(6, 1).fixed(7, 6))),
+        ("peer-024-status-begins-again", new().number(6, 1).fixed(7, 6).frame(8)),
         ("peer-025-commit-again", {
             new().fixed(1, 5).bytes(2, &incarnations).fixed(3, 7).number(4, 250).frame(2)
         }),
@@ -138,12 +138,6 @@ pub(super) fn cases() -> Vec<(&'static str, Vec<u8>)> {
         ("peer-032-report-load", status_with(new().number(11, 300))),
         ("peer-033-report-floor", report_floor()),
     ]
-}
-
-/// Encodes the status of a fresh process, whose foreign lease is sent even if it is 0.
-fn fresh_status(mut status: Payload) -> Vec<u8> {
-    status.0.extend([12 << 3, 0]);
-    status.frame(8)
 }
 
 /// Encodes the status of a member, which carries its report.

@@ -160,7 +160,7 @@ fn status_to_wire(status: PeerStatus) -> wire::Status {
             may_bootstrap: fresh.may_bootstrap,
             may_begin_again: fresh.may_begin_again,
             token_floor: fresh.permit_token_floor.unwrap_or(0),
-            foreign_lease_seconds: Some(fresh.foreign_lease_seconds.into()),
+            foreign_lease_seconds: fresh.foreign_lease_seconds.into(),
             ..wire::Status::default()
         },
         PeerStatus::Member { group, node, leader_slot } => wire::Status {
@@ -215,7 +215,7 @@ fn status_from_wire(status: wire::Status) -> Result<PeerMessage, PeerFault> {
             may_bootstrap: status.may_bootstrap,
             may_begin_again: status.may_begin_again,
             permit_token_floor: Some(status.token_floor).filter(|floor| *floor > 0),
-            foreign_lease_seconds: lease_seconds(status.foreign_lease_seconds.unwrap_or(0))?,
+            foreign_lease_seconds: lease_seconds(status.foreign_lease_seconds)?,
         };
         return Ok(PeerMessage::Status(PeerStatus::Fresh(fresh)));
     }

@@ -166,7 +166,7 @@ fn decode_frame(frame: &[u8]) -> Result<PeerMessage, PeerFault> {
     decode(kind, Bytes::copy_from_slice(payload))
 }
 
-/// A leader of release 0.1.13 sends field 8 until its new cluster has agreed on a version.
+/// That lets a later release add fields during a rolling upgrade.
 #[test]
 fn the_reserved_fields_of_a_report_are_ignored() {
     let message = decode_frame(&vectors()["peer-028-report-reserved"]);

@@ -80,10 +80,8 @@ pub struct Status {
     /// Twice the number of processes that ran a resumed member before the sender.
     #[prost(uint64, tag = "11")]
     pub(crate) doubled_restart_count: u64,
-    /// A process that is not a member sends this even if it is 0. Otherwise a coordinator of
-    /// release 0.1.13 would delay the bootstrap until the other nodes' foreign leases are over.
-    #[prost(uint32, optional, tag = "12")]
-    pub(crate) foreign_lease_seconds: Option<u32>,
+    #[prost(uint32, tag = "12")]
+    pub(crate) foreign_lease_seconds: u32,
 }
 
 /// What a member adds to its status for the other members.

@@ -238,7 +238,7 @@ fn a_new_cluster_that_loses_a_founder_confirms_withdrawals_and_grants_a_long_hol
     fixture.allow(true);
     fixture.renew();
 
-    // A later leader of release 0.1.13 only serves long holds if the log has the version.
+    // Snapshots only contain the clients once the log has the version.
     let version = fixture.simulation.running(leader).expect("runs").view().replica.version();
     assert_eq!(version, Version::OLDEST);
 }
