@@ -1,16 +1,16 @@
 //! `ticketing-server locks`: shows who holds which keys, and who waits.
 
+use crate::admin::UNSUPPORTED;
 use crate::admin::client::AdminClient;
 use crate::admin::client::status_text::StatusText;
+use crate::admin::key_order::Order;
 use crate::admin::lock_lines::{HolderLine, KeyLine, WaiterLine};
 use crate::commands::output::{print, print_list};
 use crate::commands::table::table;
 use crate::commands::target::UrlFlag;
 use crate::config::Settings;
 use crate::monitoring::client_fields::ClientFields;
-use clap::ValueEnum;
 use serde::Serialize;
-use std::cmp::{Ordering, Reverse};
 use std::io::{IsTerminal, Write, stderr, stdout};
 use std::process::ExitCode;
 use std::thread::sleep;
@@ -54,17 +54,6 @@ pub(crate) struct Arguments {
     json: bool,
     #[command(flatten)]
     url: UrlFlag,
-}
-
-#[derive(Clone, Copy, Default, ValueEnum)]
-enum Order {
-    /// By name.
-    #[default]
-    Key,
-    /// The longest queue first.
-    Waiters,
-    /// The longest-held key first.
-    Age,
 }
 
 /// The result of a `locks` query.
@@ -159,9 +148,20 @@ impl Arguments {
             return Ok(locks);
         }
 
+        let prefix = self.key.as_deref().unwrap_or_default();
+        let first = format!("keys {prefix} {} {}\n", self.sort.word(), self.limit());
+        match self.read_keys(server, &first) {
+            // A server of 0.4.0, which a rolling upgrade may still have, only lists all keys.
+            Err(error) if error == UNSUPPORTED => {
+                self.read_keys(server, &format!("keys {prefix}\n"))
+            }
+            read => read,
+        }
+    }
+
+    fn read_keys(&self, server: &AdminClient, request: &str) -> Result<Locks, String> {
         let mut keys = Vec::new();
-        let request = format!("keys {}\n", self.key.as_deref().unwrap_or_default());
-        server.ask_for_lines(&request, |line| {
+        server.ask_for_lines(request, |line| {
             keys.push(serde_json::from_str(line)?);
             if keys.len() / 2 >= self.limit().max(KEPT_COUNT_MIN) {
                 self.sort(&mut keys);
@@ -189,20 +189,11 @@ impl Arguments {
 
     /// Sorts the keys and drops those beyond the limit.
     fn sort(&self, keys: &mut Vec<KeyLine>) {
-        keys.sort_unstable_by(|a, b| self.sort.compare(a, b));
-        keys.truncate(self.limit());
-    }
-}
-
-impl Order {
-    fn compare(self, a: &KeyLine, b: &KeyLine) -> Ordering {
-        let held = |line: &KeyLine| line.holder.as_ref().map(|holder| holder.held_ms);
-        let order = match self {
-            Self::Key => Ordering::Equal,
-            Self::Waiters => Reverse(a.waiters).cmp(&Reverse(b.waiters)),
-            Self::Age => Reverse(held(a)).cmp(&Reverse(held(b))),
+        let rank = |line: &KeyLine| {
+            self.sort.rank(line.waiters, line.holder.as_ref().map(|holder| holder.held_ms))
         };
-        order.then_with(|| a.key.cmp(&b.key))
+        keys.sort_unstable_by(|a, b| (rank(a), &a.key).cmp(&(rank(b), &b.key)));
+        keys.truncate(self.limit());
     }
 }
 

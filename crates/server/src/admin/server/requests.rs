@@ -1,9 +1,10 @@
 //! Parses and answers operators' requests.
 //!
-//! Each connection carries one request line, such as `keys order-`. The answer has a line of JSON
-//! for each key or waiter, followed by `end` or an error message. An error never begins with a key,
-//! which could be mistaken for JSON. An empty line is a keep-alive while the server is working.
-//! `status` and an empty request are answered with just the status text.
+//! Each connection carries one request line, such as `keys order-` or `keys order- age 20`. The
+//! answer has a line of JSON for each key or waiter, followed by `end` or an error message. An
+//! error never begins with a key, which could be mistaken for JSON. An empty line is a keep-alive
+//! while the server is working. `status` and an empty request are answered with just the status
+//! text.
 //!
 //! A list of locks is read in batches, so that clients have their turns in between. `release`
 //! reuses the mechanism that revokes an undeliverable grant, so it works on every node of a
@@ -14,12 +15,17 @@
 
 use super::changes;
 use super::operator::Operator;
+use crate::admin::UNSUPPORTED;
+use crate::admin::key_order::{FirstKeys, Order};
 use crate::admin::lock_lines::{HolderLine, KeyLine, WaiterLine};
 use crate::credentials::{CredentialStatus, OperatorRights};
 use crate::driver::Shared;
 use crate::driver::scan::{Pause, Scan};
-use crate::limits::{ADMIN_POLL_PAUSE, ADMIN_RELEASE_TIME_MAX, ADMIN_STEP_COUNT_PER_TURN};
+use crate::limits::{
+    ADMIN_FIRST_KEY_COUNT_MAX, ADMIN_POLL_PAUSE, ADMIN_RELEASE_TIME_MAX, ADMIN_STEP_COUNT_PER_TURN,
+};
 use crate::monitoring::status::Status;
+use clap::ValueEnum;
 use std::io;
 use std::time::Duration;
 use ticketing_engine::cluster::log::old_leases::is_client_key;
@@ -35,8 +41,9 @@ enum Request<'a> {
     /// Begins a drain (`true`) or cancels it (`false`).
     Drain(bool),
     DrainProgress,
-    /// Lists all keys with this prefix.
-    Keys(&'a str),
+    /// Lists the keys with this prefix. Given an order and a limit, the list may lack those that
+    /// don't come first.
+    Keys(&'a str, Option<(Order, usize)>),
     /// Shows one key, followed by its waiters in order.
     Queue(&'a str),
     /// Releases the key if it is held with this fencing token.
@@ -59,7 +66,11 @@ impl<'a> Request<'a> {
             ["drain", "progress"] => Some(Self::DrainProgress),
             ["status"] => Some(Self::Status),
             ["step-down"] => Some(Self::StepDown),
-            ["keys", prefix] => Some(Self::Keys(prefix)),
+            ["keys", prefix] => Some(Self::Keys(prefix, None)),
+            ["keys", prefix, order, limit] => {
+                let first = (Order::from_str(order, false).ok()?, limit.parse().ok()?);
+                Some(Self::Keys(prefix, Some(first)))
+            }
             ["queue", key] => Some(Self::Queue(key)),
             ["release", key, token] => {
                 Some(Self::Release(key, token.parse().ok().and_then(Token::new)?))
@@ -74,7 +85,7 @@ impl<'a> Request<'a> {
         let name = rights.name();
         match *self {
             // An empty list would read as if the keys were free.
-            Self::Keys(prefix) if !rights.may_see_some(prefix.as_bytes()) => Some(Err(format!(
+            Self::Keys(prefix, _) if !rights.may_see_some(prefix.as_bytes()) => Some(Err(format!(
                 "operator {name} may not see these keys; check the key, or ask for its prefix to \
                  be added to your line in the rights file"
             ))),
@@ -89,7 +100,7 @@ impl<'a> Request<'a> {
                 "operator {name} may not release this key, so nothing was released; check the key, \
                  or ask an operator who may release it"
             ))),
-            Self::Keys(_) | Self::Queue(_) | Self::Release(..) | Self::Status => None,
+            Self::Keys(..) | Self::Queue(_) | Self::Release(..) | Self::Status => None,
             // Every remote operator is refused these.
             Self::Drain(_) | Self::DrainProgress | Self::StepDown => None,
         }
@@ -119,12 +130,14 @@ pub(super) async fn answer(
         {
             Err("this request needs the admin socket; run it on the server's machine".into())
         }
-        Some(Request::Keys(_) | Request::Queue(_)) if !knows_locks(shared) => {
+        Some(Request::Keys(..) | Request::Queue(_)) if !knows_locks(shared) => {
             Err("this node has not joined the cluster yet, so it does not know who holds which \
                  locks; try another node"
                 .into())
         }
-        Some(Request::Keys(prefix)) => send_keys(&mut operator, shared, prefix).await.map(Ok)?,
+        Some(Request::Keys(prefix, first)) => {
+            send_keys(&mut operator, shared, prefix, first).await.map(Ok)?
+        }
         Some(Request::Queue(key)) => send_queue(&mut operator, shared, key).await.map(Ok)?,
         Some(Request::Release(key, token)) => release(&mut operator, shared, key, token).await,
         Some(Request::Drain(is_on)) => changes::set_draining(&mut operator, shared, is_on).await,
@@ -135,9 +148,7 @@ pub(super) async fn answer(
             Ok(leader) => operator.send(&[leader]).await.map(Ok)?,
             Err(reason) => Err(reason),
         },
-        None => Err("the server does not support this request; use the same version of \
-             ticketing-server as the running server"
-            .into()),
+        None => Err(UNSUPPORTED.into()),
     };
     finish(&mut operator, end).await
 }
@@ -155,11 +166,18 @@ fn knows_locks(shared: &Shared) -> bool {
     log.is_none_or(|log| log.is_some_and(|log| log.role != Role::Learner))
 }
 
-async fn send_keys(operator: &mut Operator<'_>, shared: &Shared, prefix: &str) -> io::Result<()> {
+async fn send_keys(
+    operator: &mut Operator<'_>,
+    shared: &Shared,
+    prefix: &str,
+    first: Option<(Order, usize)>,
+) -> io::Result<()> {
     let rights = operator.rights();
     let matches = |key: &[u8]| {
         key.starts_with(prefix.as_bytes()) && rights.as_ref().is_none_or(|it| it.may_see(key))
     };
+    let first = first.filter(|(_, limit)| *limit <= ADMIN_FIRST_KEY_COUNT_MAX);
+    let mut first = first.map(|(order, limit)| (order, FirstKeys::new(limit)));
 
     let _table_layout = shared.table_layout.read().await;
     let mut scan = Scan::new(shared, Pause::Sleep);
@@ -167,15 +185,25 @@ async fn send_keys(operator: &mut Operator<'_>, shared: &Shared, prefix: &str) -
         let mut lines = Vec::new();
         scan.read(|table, clients, from, now| {
             let visit = |state: KeyState<'_>| {
-                if is_client_key(&state) {
-                    lines.push(key_line(&state, clients));
+                match &mut first {
+                    _ if !is_client_key(&state) => return false,
+                    None => lines.push(key_line(&state, clients)),
+                    Some((order, first)) => {
+                        let held_ms = state.holder.map(|holder| milliseconds(holder.held));
+                        let rank = order.rank(state.waiter_count, held_ms);
+                        if !first.admits(rank, state.key) {
+                            return false;
+                        }
+                        first.add(rank, key_line(&state, clients));
+                    }
                 }
+                true
             };
             table.visit_matching_keys(matches, from, ADMIN_STEP_COUNT_PER_TURN, now, visit)
         });
         operator.send(&lines).await?;
     }
-    Ok(())
+    operator.send(&first.map(|(_, first)| first.into_lines()).unwrap_or_default()).await
 }
 
 async fn send_queue(operator: &mut Operator<'_>, shared: &Shared, key: &str) -> io::Result<()> {
@@ -363,7 +391,8 @@ mod tests {
     fn only_a_complete_request_is_read() {
         let token = Token::new(12).expect("not zero");
         assert_eq!(Request::parse(""), Some(Request::Status));
-        assert_eq!(Request::parse("keys \n"), Some(Request::Keys("")));
+        assert_eq!(Request::parse("keys \n"), Some(Request::Keys("", None)));
+        assert_eq!(Request::parse("keys  age 3\n"), Some(Request::Keys("", Some((Order::Age, 3)))));
         assert_eq!(Request::parse("queue k\n"), Some(Request::Queue("k")));
         assert_eq!(Request::parse("release k 12\n"), Some(Request::Release("k", token)));
         for line in ["release k 1", "release k 0\n", "release k\n", "release k 12 3\n", "keys"] {

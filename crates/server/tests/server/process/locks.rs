@@ -7,8 +7,8 @@ use crate::support::{
 };
 use serde_json::Value;
 use std::fs::File;
-use std::io::Read;
-use std::os::unix::net::UnixStream;
+use std::io::{BufRead, BufReader, Read, Write};
+use std::os::unix::net::{UnixListener, UnixStream};
 use std::path::PathBuf;
 use std::process::{Command, Stdio};
 use tempfile::TempDir;
@@ -233,10 +233,63 @@ fn a_long_answer_is_complete_and_delays_no_other() {
 
     // More than a socket buffers, and it is not read.
     let mut unread = UnixStream::connect(rig.socket()).expect("it listens");
-    std::io::Write::write_all(&mut unread, b"keys \n").expect("it reads");
+    unread.write_all(b"keys \n").expect("it reads");
     let status = ticketing_test_servers::Status::read(&rig.socket()).expect("a status");
     assert!(status.is_ready(), "{}", status.text());
     unread.read_exact(&mut [0; 1]).expect("the answer has begun");
+}
+
+#[test]
+fn the_server_sends_only_the_first_keys_of_each_order() {
+    let rig = Rig::new();
+    let mut client = rig.client();
+    for (key, number) in ["x", "k-c", "k-e", "k-a", "k-d", "k-b"].into_iter().zip(1..) {
+        client.take(number, key, 200);
+        std::thread::sleep(std::time::Duration::from_millis(2));
+    }
+    for (key, number) in ["k-b", "k-d", "k-d", "x", "x", "x"].into_iter().zip(10..) {
+        client.send(&acquire(number, 200, 9, key));
+    }
+    client.take(20, "y", 200);
+
+    for (order, expected) in [
+        ("key", ["k-a", "k-b", "k-c"]),
+        ("waiters", ["k-d", "k-b", "k-a"]),
+        ("age", ["k-c", "k-e", "k-a"]),
+    ] {
+        assert_eq!(rig.keys(&["k-", "--sort", order, "--limit", "3"]), expected);
+
+        let mut socket = UnixStream::connect(rig.socket()).expect("it listens");
+        writeln!(socket, "keys k- {order} 3").expect("sent");
+        let answer = std::io::read_to_string(socket).expect("an answer");
+        assert_eq!(answer.matches("\"key\"").count(), 3, "{answer}");
+    }
+}
+
+#[test]
+fn the_command_selects_the_keys_itself_for_a_server_of_the_last_release() {
+    let home = tempfile::tempdir().expect("a directory");
+    let socket = home.path().join("admin");
+    let listener = UnixListener::bind(&socket).expect("ours");
+    std::thread::spawn(move || {
+        for mut stream in listener.incoming().flatten().take(3) {
+            let request = BufReader::new(&stream).lines().next().and_then(Result::ok);
+            let answer = match request.as_deref() {
+                Some("keys ") => {
+                    "{\"key\":\"b\",\"waiters\":1}\n{\"key\":\"a\",\"waiters\":1}\nend"
+                }
+                _ => {
+                    "the server does not support this request; use the same version of \
+                      ticketing-server as the running server"
+                }
+            };
+            writeln!(stream, "{answer}").expect("sent");
+        }
+    });
+
+    let settings = [("TICKETING_ADMIN_SOCKET", socket.display().to_string())];
+    let ended = run(&["locks", "--json", "--limit", "1"], &settings);
+    assert_eq!(ended.output, "{\"key\":\"a\",\"holder\":null,\"waiters\":1}\n", "{}", ended.errors);
 }
 
 #[test]
