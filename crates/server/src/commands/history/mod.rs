@@ -1,6 +1,7 @@
 //! `ticketing-server history`: shows who held a key, using saved logs.
 
 mod clocks;
+mod fields;
 mod format;
 mod line;
 mod locks;
