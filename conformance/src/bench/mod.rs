@@ -23,7 +23,7 @@ use ticketing_test_servers::{commit, processor_name};
 #[derive(Debug, PartialEq, clap::Args)]
 pub(crate) struct Plan {
     /// Turns of each library in each workload.
-    #[arg(long, value_name = "COUNT", default_value_t = 5)]
+    #[arg(long, value_name = "COUNT", default_value_t = 20)]
     #[arg(value_parser = value_parser!(u32).range(1..))]
     turns: u32,
     /// The length of a turn. Warming up and the check of memory take multiples of it.

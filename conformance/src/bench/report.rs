@@ -2,7 +2,7 @@
 
 use super::Plan;
 use super::load::Load;
-use super::turns::{Speeds, median};
+use super::turns::Speeds;
 use std::fmt::Write as _;
 use std::path::Path;
 
@@ -87,9 +87,9 @@ pub(super) fn tables(lines: &[Line], provenance: &str, redis_version: &str, plan
     }
     format!(
         "{provenance}. \
-         Pairs/s of Ticketing / of Redis {redis_version}, and their ratio: medians of {} turns of \
-         {} ms. A Redis lock that is taken is tried again after 1 ms; Redisson waits for a \
-         message.\n\n\
+         Pairs/s of Ticketing / of Redis {redis_version}, and their ratio: geometric means of {} \
+         turns of {} ms. A Redis lock that is taken is tried again after 1 ms; Redisson waits for \
+         a message.\n\n\
          | client | beside | one caller | one caller, TLS | 16 callers | 16 on one key \
          | their wait, 99th percentile |\n\
          |---|---|---|---|---|---|---|\n{speeds}\n\
@@ -119,6 +119,15 @@ pub(super) fn headline(lines: &[Line]) -> String {
         slower_libraries(lines, 0, "one caller"),
         slower_libraries(lines, 2, "16 callers"),
     )
+}
+
+/// Returns NaN if there are no values.
+fn median(mut values: Vec<f64>) -> f64 {
+    values.sort_by(f64::total_cmp);
+    match values.len() {
+        0 => f64::NAN,
+        count => f64::midpoint(values[(count - 1) / 2], values[count / 2]),
+    }
 }
 
 /// Returns a sentence with a leading space, or nothing if no library is slower in this column.

@@ -18,7 +18,8 @@ const JAVA_WARM_UP_TURN_COUNT: u32 = 50;
 /// A library's figures in one workload.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub(super) struct Speed {
-    /// The median of the turns.
+    /// The geometric mean of the turns. In the ratio of two such means, a change of the machine's
+    /// speed from round to round cancels out.
     pub(super) pairs_per_second: f64,
     /// The 99th percentile of the waits of all turns. Zero unless the key is shared.
     pub(super) wait: Duration,
@@ -64,19 +65,12 @@ pub(super) async fn compare(
 
 impl Speed {
     fn of(turns: &[Turn]) -> Self {
-        let rates = turns.iter().map(Turn::pairs_per_second).collect();
+        let logarithms: f64 = turns.iter().map(|turn| turn.pairs_per_second().ln()).sum();
+        let pairs_per_second = (logarithms / turns.len() as f64).exp();
+
         let mut waits: Vec<Duration> = turns.iter().flat_map(|turn| &turn.waits).copied().collect();
         waits.sort();
-        Self { pairs_per_second: median(rates), wait: percentile(&waits, 99) }
-    }
-}
-
-/// Returns NaN if there are no values.
-pub(super) fn median(mut values: Vec<f64>) -> f64 {
-    values.sort_by(f64::total_cmp);
-    match values.len() {
-        0 => f64::NAN,
-        count => f64::midpoint(values[(count - 1) / 2], values[count / 2]),
+        Self { pairs_per_second, wait: percentile(&waits, 99) }
     }
 }
 
@@ -91,17 +85,17 @@ mod tests {
     use super::*;
 
     #[test]
-    fn speed_is_the_median_turn_and_the_wait_is_taken_over_all_turns() {
+    fn speed_is_the_geometric_mean_and_the_wait_is_taken_over_all_turns() {
         let turn = |seconds, waits: std::ops::Range<u64>| Turn {
             pair_count: 100,
             time: Duration::from_secs(seconds),
             waits: waits.map(Duration::from_millis).collect(),
         };
-        let speed = Speed::of(&[turn(2, 201..301), turn(1, 1..101), turn(50, 101..201)]);
-        assert_eq!(speed, Speed { pairs_per_second: 50.0, wait: Duration::from_millis(297) });
+        let speed = Speed::of(&[turn(2, 201..301), turn(1, 1..101), turn(4, 101..201)]);
+        assert_eq!((speed.pairs_per_second.round(), speed.wait.as_millis()), (50.0, 297));
         assert_eq!(Speed::of(&[turn(1, 0..0)]).wait, Duration::ZERO);
 
-        let even = Speed::of(&[turn(1, 0..0), turn(2, 0..0)]);
-        assert_eq!(even, Speed { pairs_per_second: 75.0, wait: Duration::ZERO });
+        let even = Speed::of(&[turn(1, 0..0), turn(4, 0..0)]);
+        assert_eq!(even.pairs_per_second.round(), 50.0);
     }
 }
