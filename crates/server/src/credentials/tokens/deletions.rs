@@ -28,10 +28,11 @@ impl Deletions {
             if let Some(Section { name: gone, .. }) = heir.gone.iter().find(|it| heir.has_taken(it))
             {
                 let fault = format!(
-                    "{} has taken over lines of {gone}; put the line `application {gone}` back, or \
-                     delete all its lines. To merge the two, put that line back, move the token \
-                     lines, copy the prefixes, and delete {gone} after a reload",
-                    heir.section.name
+                    "{name} has taken over lines of {gone}; put the line `application {gone}` \
+                     back, or delete all its lines. To merge the two, put that line back, move the \
+                     token lines next to {name}'s, copy the prefixes, and delete {gone} after a \
+                     reload",
+                    name = heir.section.name
                 );
                 return Err(edited.message(heir.section.line, &fault));
             }

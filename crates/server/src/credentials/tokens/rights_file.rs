@@ -95,8 +95,9 @@ impl Section {
         let name = &self.name;
         if let [_, _, (line, _), _, ..] = self.groups[..] {
             let fault = format!(
-                "{name} has a second group of tokens and keys here; add the `application` line that \
-                 is missing between the groups, or delete all the lines of that application"
+                "{name} has a second group of tokens and keys here; if an `application` line was \
+                 deleted or commented out, restore it, or delete all lines that belonged to it. \
+                 Otherwise put {name}'s tokens next to each other"
             );
             return Some((line, fault));
         }

@@ -55,7 +55,8 @@ impl OperatorLine {
         let no_keys = self.mistake.map(|mistake| {
             format!(
                 "operator {} has no keys, because {mistake}; to revoke this operator, delete its \
-                 line. To give it keys, end the line with prefixes such as shop/,order-",
+                 line. To give it keys, write only its prefixes after the token file, without \
+                 spaces, as in shop/,order-",
                 self.name
             )
         });
