@@ -37,7 +37,7 @@ impl Time {
         let (date, rest) = text.split_once(['T', ' '])?;
         let (clock, zone) = rest.split_at(rest.find(|it| !matches!(it, '0'..='9' | ':' | '.'))?);
         let seconds = if clock.len() == "13:00".len() { ":00" } else { "" };
-        let local = humantime::parse_rfc3339(&format!("{date}T{clock}{seconds}Z")).ok()?;
+        let local = humantime::parse_rfc3339(&[date, "T", clock, seconds, "Z"].concat()).ok()?;
         let local = local.duration_since(UNIX_EPOCH).ok()?;
 
         let utc = match zone.trim_start().split_at_checked(1)? {
