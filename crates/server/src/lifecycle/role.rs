@@ -57,6 +57,14 @@ impl Role {
         }
     }
 
+    /// The token above which this run begins. Must be called before the first grant.
+    pub(super) fn token_floor(&self, shared: &Shared) -> u64 {
+        match self {
+            Self::Durable(_, disk) => disk.token_floor,
+            _ => shared.read_locks(|table, _, _| table.token_last()),
+        }
+    }
+
     /// The mode that the server announces in its hello, and the fingerprint that a client's proof
     /// must cover.
     pub(super) fn identity(&self) -> (Mode, [u8; 32]) {

@@ -6,7 +6,7 @@
 //! log, the next start finds either a complete log or the files of a non-durable server.
 
 use super::directory::StateError;
-use super::foreign::logged_leases;
+use super::foreign::replay_log;
 use super::node_files::{Names, NodeFiles};
 use super::single::StateDir;
 use std::io;
@@ -58,7 +58,9 @@ impl Logged {
         let files = NodeFiles::unlocked(names.clone()).map_err(OpenError::Io);
         let token = files.and_then(|mut files| newest_token(&mut files));
         let token = token.map_err(|error| explain(directory, error))?;
-        Ok(Self { token, time_left: logged_leases(&names).filter(|_| names.has_marker()) })
+
+        let (time_left, replayed) = replay_log(&names).filter(|_| names.has_marker()).unzip();
+        Ok(Self { token: token.max(replayed.unwrap_or(0)), time_left })
     }
 }
 

@@ -18,7 +18,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 use ticketing_engine::cluster::disk::foreign::{
-    has_log, lease_time_left, logged_lease_time_left, may_have_been_member, other_slot,
+    has_log, lease_time_left, logged_locks, may_have_been_member, other_slot,
 };
 use ticketing_engine::cluster::disk::newest_token;
 use ticketing_lock_core::limits::LEASE_SECONDS_MAX;
@@ -87,7 +87,7 @@ impl ForeignLocks {
     }
 
     fn in_log(names: &Names, token: u64) -> Self {
-        let time_left = logged_leases(names).unwrap_or(LONGEST_LEASE);
+        let time_left = replay_log(names).map_or(LONGEST_LEASE, |(left, _)| left);
         Self { file: names.marker(), time_left, token }
     }
 
@@ -104,10 +104,11 @@ impl ForeignLocks {
     }
 }
 
-/// How long the leases in a log may still run. `None` if its locks can't be read.
-pub(super) fn logged_leases(names: &Names) -> Option<Duration> {
+/// How long the leases in a log may still run, and its last token. `None` if its locks can't be
+/// read.
+pub(super) fn replay_log(names: &Names) -> Option<(Duration, u64)> {
     let mut files = NodeFiles::unlocked(names.clone()).ok()?;
-    logged_lease_time_left(&mut files, HASH_SEED, &memory::left_for_saved_locks_bytes)
+    logged_locks(&mut files, HASH_SEED, &memory::left_for_saved_locks_bytes)
 }
 
 /// Whether the directory may have belonged to a member of this cluster.

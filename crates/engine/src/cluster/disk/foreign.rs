@@ -44,20 +44,20 @@ const fn is_unused(content: &Content) -> bool {
     }
 }
 
-/// How long the leases recorded in these files may still run. `None` if a former member's locks are
-/// missing or unreadable.
-pub fn logged_lease_time_left(
+/// How long the leases recorded in these files may still run, and the last token once all entries
+/// are applied. `None` if a former member's locks are missing or unreadable.
+pub fn logged_locks(
     files: &mut impl Files,
     hash_seed: [u8; 16],
     memory_left: &dyn Fn() -> usize,
-) -> Option<Duration> {
+) -> Option<(Duration, u64)> {
     let mut replica = Replica::new(hash_seed, NO_LOCKS);
     let content = Content::read(files, memory_left()).ok()?;
     if is_unused(&content) {
-        return Some(Duration::ZERO);
+        return Some((Duration::ZERO, 0));
     }
     let end = restore(content, files, &mut replica, memory_left)?;
-    Some(lease_time_left(replica.table(), end))
+    Some((lease_time_left(replica.table(), end), replica.table().token_last()))
 }
 
 /// Rebuilds the locks in `replica`, and returns the time of the last record. Entries beyond the

@@ -420,9 +420,9 @@ fn a_power_cut_at_any_write_of_an_import_loses_nothing() {
 fn another_identity_learns_how_long_the_leases_may_run_and_changes_nothing() {
     let left = |mut files: SimulatedFiles| {
         let before = contents(&files);
-        let left = foreign::logged_lease_time_left(&mut files, [1; 16], SETTINGS.memory_left);
+        let locks = foreign::logged_locks(&mut files, [1; 16], SETTINGS.memory_left);
         assert_eq!(contents(&files), before);
-        left
+        locks.map(|(left, _)| left)
     };
     assert_eq!(left(written(&[]).0), Some(Duration::ZERO));
     assert_eq!(left(written(&sample()[..2]).0), Some(Duration::ZERO));

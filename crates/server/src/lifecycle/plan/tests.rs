@@ -207,15 +207,15 @@ fn a_log_that_is_not_resumed_is_covered_and_leaves_no_token_ahead_of_the_clock()
         is_damaged in [false, true],
         discards_locks in [false, true],
         cluster in sources().filter(|it| it.as_ref().is_none_or(|it| it.token <= CLOCK_TOKEN)),
-        // The port's note is the run's own, or that of a later server that has crashed.
-        noted in [77, 78],
+        // The port's note is one that `state` knows, one that only the log knows, or a later one.
+        noted in [77, 78, CLOCK_TOKEN + 1],
         {
             let record: Option<Predecessor> = record(in_log());
             let note = Note { token: noted, until: u64::MAX };
             let choice = StateChoice { note, ..choice.clone() };
             let case = format!("{record:?} {lease:?} {is_damaged} {discards_locks} {cluster:?}");
             let is_intact = record.as_ref().is_some_and(|run| run.end == RunEnd::InLog)
-                && !is_damaged && !discards_locks && noted == 77;
+                && !is_damaged && !discards_locks && noted <= CLOCK_TOKEN;
             let log = match is_damaged {
                 true => Logged { token: CLOCK_TOKEN - TOKEN_BLOCK_SIZE, time_left: None },
                 false => Logged { token: CLOCK_TOKEN, time_left: Some(lease) },
@@ -228,12 +228,13 @@ fn a_log_that_is_not_resumed_is_covered_and_leaves_no_token_ahead_of_the_clock()
                 Ok(plan) if plan.previous.end != RunEnd::InLog => plan,
                 // The server resumes the log, or leaves it for a durable one.
                 Ok(_) | Err(StartError::State(StateError::InLog(_))) => {
-                    assert!(cluster.is_none() && !discards_locks && noted == 77, "{case}");
+                    assert!(cluster.is_none() && !discards_locks && noted <= CLOCK_TOKEN, "{case}");
                     continue;
                 }
                 Err(error) => panic!("{case}: {error}"),
             };
 
+            assert!(!is_intact || cluster.is_some(), "the log could be resumed: {case}");
             let own = if is_intact { lease } else { LONGEST };
             let wait = cluster.as_ref().map_or(own, |it| it.time_left.max(own));
             assert_eq!(plan.wait, wait, "{case}");

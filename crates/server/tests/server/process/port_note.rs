@@ -3,6 +3,7 @@
 use super::advice::assert_steps;
 use super::disk::pipe;
 use super::safe_restarts::{Outcome, Site, Storage};
+use crate::support::eventually;
 use std::fs::{self, Permissions};
 use std::os::unix::fs::PermissionsExt;
 use std::path::PathBuf;
@@ -90,6 +91,20 @@ fn a_resumed_log_outdates_the_record_of_a_server_in_between() {
 
     site.storage = Storage::Durable;
     assert_eq!(site.restart(), Outcome::KeepsTheLock, "its own note makes no server wait");
+}
+
+/// Release 0.4.0 lowers the token in `state` in this way when it resumes a log.
+#[test]
+fn a_log_that_knows_the_noted_run_is_resumed_although_its_state_file_is_older() {
+    let site = Site::new(false, Storage::Durable);
+    end_with_holder(&site, "KILL");
+    let older = fs::read(site.path("state/state")).expect("ours");
+
+    let server = site.start(&[]);
+    eventually("it serves", || site.run(&["status"]).status.success());
+    server.kill();
+    fs::write(site.path("state/state"), older).expect("ours");
+    assert_eq!(site.restart(), Outcome::KeepsTheLock);
 }
 
 #[test]
