@@ -44,6 +44,10 @@ fn a_start_without_the_directory_waits_and_can_be_corrected() {
         assert_eq!(site.restart(), Outcome::Waits, "{storage:?} after {signal}");
         assert_steps(&site.log(), &ADVICE);
 
+        // The run that has only waited must not erase the leases that it has waited for.
+        fs::remove_dir_all(site.default_directory()).expect("ours");
+        assert_steps(&site.run(&["check"]).output, &ADVICE);
+
         site.storage = storage;
         assert_eq!(site.restart(), Outcome::KeepsTheLock, "{storage:?} after {signal}");
     }
