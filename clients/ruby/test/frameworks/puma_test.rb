@@ -22,6 +22,16 @@ class PumaTest < Minitest::Test
     workers 2
     threads 4, 4
     preload_app!
+
+    # A worker of Puma 6 can hang if it closes this pipe during the write: https://github.com/puma/puma/issues/3677
+    require "puma/server"
+    Puma::Server.prepend(Module.new do
+      def notify_safely(message)
+        @notify&.write_nonblock(message)
+      rescue IOError, SystemCallError
+        nil
+      end
+    end)
   RUBY
 
   def test_workers_use_a_preloaded_broker_and_leave_the_lock_of_the_master
