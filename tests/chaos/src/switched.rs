@@ -13,6 +13,8 @@ use ticketing_test_servers::{Status, Storage};
 
 /// Its tokens are those of the year 2100, so the clock cannot hide that a server has lost them.
 const FIRST_CASE: &str = "single-stopped-ahead";
+/// The name of the servers' `TMPDIR`.
+const TEMPORARY: &str = "tmp";
 /// The simulated disk logs this.
 pub(crate) const KILLED: &str = "power-cut: killed";
 /// A shorter wait for old leases is sat out, and the locks must be there after it.
@@ -64,6 +66,7 @@ impl Directory {
     pub(crate) fn begin(&mut self) -> Result<(), String> {
         self.kill();
         self.granted = Granted::default();
+        self.forget_note()?;
         let path = self.storage().directory();
         if path.exists() {
             self.storage().cut_power()?;
@@ -92,8 +95,16 @@ impl Directory {
     pub(crate) fn restore(&mut self) -> Result<(), String> {
         self.kill();
         self.granted = self.backed_up.clone();
+        self.forget_note()?;
         fs::write(self.cluster.path("0.log"), "").map_err(|error| format!("the log: {error}"))?;
         self.storage().restore()
+    }
+
+    /// Empties the servers' `TMPDIR`. The port's note would tell them that the files are a copy.
+    fn forget_note(&self) -> Result<(), String> {
+        let path = self.cluster.path(TEMPORARY);
+        let _ = fs::remove_dir_all(&path);
+        fs::create_dir(path).map_err(|error| format!("the temporary directory: {error}"))
     }
 
     /// What the servers and the disk have logged.
@@ -106,7 +117,8 @@ impl Directory {
         self.cluster.use_server(server.program);
         let setting = server.is_durable.then(|| ("TICKETING_DURABLE", "true".to_owned()));
         let grant = self.may_be_new.then(|| ("TICKETING_ON_MISSING_STATE", "grant".to_owned()));
-        self.cluster.variables = setting.into_iter().chain(grant).collect();
+        let temporary = ("TMPDIR", self.cluster.path(TEMPORARY).display().to_string());
+        self.cluster.variables = setting.into_iter().chain(grant).chain([temporary]).collect();
         match self.cluster.start(0) {
             Ok(()) => {}
             Err(_) if !server.is_durable && self.has_log() => return Ok(Reaction::Refuses),
