@@ -104,7 +104,8 @@ function* outageFindings({ ready, waiting_for, draining, cluster, samples, conne
   }
   if (goesOn("misses_clients")) {
     const text = "The other nodes keep redirecting clients to this one, but none are arriving.";
-    yield bad("Clients cannot reach the leader", `${text} Run “ticketing-server step-down” here, and check its firewall and tokens.`);
+    const remedy = "Run “ticketing-server step-down” here, and check its firewall and tokens.";
+    yield bad("Clients cannot reach the leader", `${text} ${remedy}`);
   }
 }
 
