@@ -94,8 +94,8 @@ enum Command {
     /// set.
     ///
     /// It lists the key's locks in the order in which they were granted. No lock is missing from
-    /// the list unless a line says so, provided that the logs are from version 0.1.13 or newer and
-    /// every node logs this key.
+    /// the list unless a line says so, provided that every node logs this key, and that the lines
+    /// about grants have the fields `number` and `run`.
     ///
     /// The list only shows to whom the server granted the key. A holder may have continued working
     /// after its lock ended.
