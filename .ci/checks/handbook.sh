@@ -15,6 +15,7 @@ PATH="${CI_TOOLS:-$PWD/target/ci-tools}/minio/bin:$PATH" PYTHONPATH=clients/pyth
 PATH="$PROGRAMS:$PATH" PYTHONPATH=clients/python/src "$python" -B tests/handbook/daily_job.py
 PATH="$PROGRAMS:$PATH" PYTHONPATH=clients/python/src python3 -B tests/handbook/operating.py
 PATH="$PROGRAMS:$PATH" PYTHONPATH=clients/python/src python3 -B tests/handbook/rotating.py
+PATH="$PROGRAMS:$PATH" PYTHONPATH=clients/python/src python3 -B tests/handbook/leaked_token.py
 PATH="$PROGRAMS:$PATH" PYTHONPATH=clients/python/src python3 -B tests/handbook/changing.py
 PATH="$PROGRAMS:$PATH" PYTHONPATH=clients/python/src python3 -B tests/handbook/grant_log.py
 PATH="$PROGRAMS:$PATH" PYTHONPATH=clients/python/src python3 -B tests/handbook/grant_log_faults.py

@@ -37,8 +37,9 @@ PLACES = {"token": "TICKETING_TOKEN_FILE", "shop.token": "TICKETING_RIGHTS_FILE:
 class Server:
     """A single server or a node, which runs in a directory with the file node.env."""
 
-    def __init__(self, processes: Processes, directory: Path) -> None:
+    def __init__(self, processes: Processes, directory: Path, options: list[str]) -> None:
         self.processes = processes
+        self.options = options
         self.directory = directory
         self.start()
 
@@ -46,9 +47,16 @@ class Server:
         """Start the server's process."""
         command = ["ticketing-server", "--env-file", "node.env", "--state-dir", "state"]
         command += ["--on-missing-state", "grant", "--long-holds", "--rights-file", "rights"]
-        command += [] if IS_LONG else ["--removed-token-grace", str(GRACE_SECONDS)]
+        command += self.options
         self.processes.start(self.directory.name, "env", "--chdir", self.directory, *command)
         self.process = self.processes.running[self.directory.name]
+
+    def restart(self) -> None:
+        """Stop the server gracefully, start it again, and wait until it is healthy."""
+        with self.process:
+            self.process.terminate()
+        self.start()
+        self.status("--wait-healthy", str(PATIENCE_SECONDS))
 
     def status(self, *options: str) -> str:
         """Return the output of `status`, which must succeed."""
@@ -62,11 +70,11 @@ class Server:
 
 
 class Program:
-    """A client that has read its token once. It keeps a long hold, and keeps taking short locks."""
+    """A client that keeps a long hold, and keeps taking short locks."""
 
-    def __init__(self, url: str, token: str) -> None:
+    def __init__(self, url: str) -> None:
         self.key = f"shop/{secrets.token_hex(4)}"
-        self.broker = Broker.from_url(url.replace("://", f"://{token}@"))
+        self.broker = Broker.from_url(url)
         self.hold = self.broker.acquire(
             f"{self.key}/job", wait=PATIENCE_SECONDS, lease=LEASE_SECONDS, hold_max=HOLD_SECONDS_MAX
         )
@@ -97,14 +105,16 @@ class Program:
 class Site:
     """The servers, and one program for each file with clients' tokens."""
 
-    def __init__(self, processes: Processes, directories: list[Path], url: str) -> None:
+    def __init__(
+        self, processes: Processes, directories: list[Path], url: str, options: list[str]
+    ) -> None:
         shop_token = secrets.token_hex()
         for directory in directories:
             (directory / "rights").write_text(RIGHTS)
             (directory / "shop.token").write_text(shop_token)
 
         self.url = url
-        self.servers = [Server(processes, directory) for directory in directories]
+        self.servers = [Server(processes, directory, options) for directory in directories]
         for server in self.servers:
             server.status("--wait-healthy", str(PATIENCE_SECONDS))
         self.programs: dict[str, Program] = {}
@@ -113,6 +123,10 @@ class Site:
     def token(self, name: str) -> str:
         """Return the first token of a file."""
         return (self.servers[0].directory / name).read_text().split()[0]
+
+    def url_with(self, token: str) -> str:
+        """Return a URL that contains the token."""
+        return self.url.replace("://", f"://{token}@")
 
     def write(self, name: str, lines: list[str], sign: str) -> None:
         """Change a file on one server after another, until its status shows the sign."""
@@ -129,7 +143,7 @@ class Site:
     def restart_program(self, name: str) -> None:
         """Replace the program that uses this file."""
         earlier = self.programs.get(name)
-        self.programs[name] = Program(self.url, self.token(name))
+        self.programs[name] = Program(self.url_with(self.token(name)))
         self.lock_count += earlier.stop() if earlier else 0
 
     def rotate(self, name: str) -> None:
@@ -144,7 +158,7 @@ class Site:
         self.expect(f"place={place}:4 .*connections=0")
 
         # A client that stays connected with the old token shows when the grace has elapsed.
-        with Broker.from_url(self.url.replace("://", f"://{old}@")) as leaked:
+        with Broker.from_url(self.url_with(old)) as leaked:
             leaked.ready(PATIENCE_SECONDS)
             self.expect(f"place={place}:4 .*connections=[1-9]")
             removed_at = time.monotonic()
@@ -162,11 +176,7 @@ class Site:
         self.write("peer-token", [new], "TICKETING_PEER_TOKEN_FILE tokens=1")
 
         time.sleep(GRACE_SECONDS + 1)
-        follower = next(server for server in self.servers if "role follower" in server.status())
-        with follower.process:
-            follower.process.terminate()
-        follower.start()
-        follower.status("--wait-healthy", str(PATIENCE_SECONDS))
+        next(server for server in self.servers if "role follower" in server.status()).restart()
 
     def rotate_all(self) -> None:
         """Rotate each token while the programs are running."""
@@ -191,17 +201,17 @@ class Site:
         print(f"servers: {len(self.servers)}, locks: {self.lock_count}, no failure")
 
 
-def single_server(processes: Processes) -> Site:
+def single_server(processes: Processes, *options: str) -> Site:
     """Start a single server."""
     address = free_address()
     directory = processes.directory / "single"
     directory.mkdir()
     (directory / "token").write_text(secrets.token_hex())
     (directory / "node.env").write_text(f"TICKETING_LISTEN={address}\nTICKETING_TOKEN_FILE=token\n")
-    return Site(processes, [directory], f"ticketing://{address}")
+    return Site(processes, [directory], f"ticketing://{address}", [*options])
 
 
-def cluster(processes: Processes) -> Site:
+def cluster(processes: Processes, *options: str) -> Site:
     """Start the cluster of `cluster new --tls`."""
     slots = ",".join(f"{free_address()}/{free_address()}" for _ in SLOTS)
     command = ["ticketing-server", "cluster", "new", "--tls", "--slots", slots]
@@ -209,10 +219,11 @@ def cluster(processes: Processes) -> Site:
 
     kept = processes.directory / "ticketing-cluster"
     url = (kept / "url-without-token").read_text().strip()
-    return Site(processes, [kept / f"slot-{slot}" for slot in SLOTS], url)
+    return Site(processes, [kept / f"slot-{slot}" for slot in SLOTS], url, [*options])
 
 
 if __name__ == "__main__":
+    grace = [] if IS_LONG else ["--removed-token-grace", str(GRACE_SECONDS)]
     for start in (single_server, cluster):
         with temporary_processes() as running:
-            start(running).rotate_all()
+            start(running, *grace).rotate_all()
