@@ -8,6 +8,7 @@ const { createServer } = require("node:net");
 const { spawn, spawnSync } = require("node:child_process");
 const { join } = require("node:path");
 const { test } = require("node:test");
+const { freePorts } = require("../../../crates/test-servers/node/ports.cjs");
 const { DOCS, deployment, results, run, standIns } = require("./handbook.cjs");
 
 const TOKEN_FILES = { shell: "token", systemd: "token", docker: "secrets/token", compose: "secrets/token" };
@@ -30,8 +31,11 @@ const pasteAtPrompt = (text, env) => {
   return [Number(/^ended with (\d+)$/m.exec(stdout)[1]), stdout];
 };
 
+const PAGE = readFileSync(join(DOCS, "src/deployment.md"), "utf8");
 /** The command of "Change or start over" that puts the old certificates aside. */
-const [, PUT_ASIDE] = /`(mv [^`]*ticketing-certificates[^`]*)`/.exec(readFileSync(join(DOCS, "src/deployment.md"), "utf8")) ?? [];
+const [, PUT_ASIDE] = /`(mv [^`]*ticketing-certificates[^`]*)`/.exec(PAGE) ?? [];
+/** The commands of "Change or start over" that delete files. */
+const DELETIONS = Array.from(PAGE.matchAll(/`(rm [^`]*)`/g), ([, command]) => command);
 
 test("kubernetes: a new set-up never gets the certificate of an old one", (t) => {
   const kubectl = `case "$1 $2" in
@@ -114,8 +118,9 @@ const whileServing = async (text, env, action) => {
   const server = spawn("sh", ["-c", text], { env, detached: true, stdio: ["ignore", "pipe", "ignore"] });
   const closed = once(server, "close");
   try {
-    await once(server.stdout, "data", { signal: AbortSignal.timeout(PATIENCE_MILLISECONDS) });
-    action();
+    const [line] = await once(server.stdout, "data", { signal: AbortSignal.timeout(PATIENCE_MILLISECONDS) });
+    assert.match(String(line), /^ticketing-server listening/);
+    await action();
   } finally {
     process.kill(-server.pid, "SIGTERM");
     await closed;
@@ -163,4 +168,24 @@ test("shell: a first start on a busy port fails, and can be repeated", async (t)
 
   const lock = deployment.clientText(plan).replace("ticketing ping", "ticketing lock seat -- echo sold");
   await whileServing(start, env, () => assert.match(run("sh", ["-c", lock], { env }), /^sold$/m));
+});
+
+test("shell: a cluster on one machine, and its client, can start over", async (t) => {
+  const { env } = standIns(t, {});
+  const addresses = (await freePorts()).map((port) => `127.0.0.1:${port}`);
+  const whileAllServe = ([node, ...others], action) =>
+    node ? whileServing(node.text, env, () => whileAllServe(others, action)) : action();
+
+  for (const _ of [1, 2]) {
+    const { parts, plan, status } = results("shell", 3, addresses);
+    const lock = deployment.clientText(plan).replace("ticketing ping", "ticketing lock seat -- echo sold");
+    await whileAllServe(parts, () => {
+      const options = { env, timeout: PATIENCE_MILLISECONDS };
+      run("sh", ["-c", `${status} --wait-ready`], options);
+      assert.equal(run("sh", ["-c", lock], options).trim().split("\n").at(-1), "sold");
+      run("sh", ["-c", status.replace("status", "drain")], options);
+    });
+
+    run("sh", ["-ec", DELETIONS.join("\n")], { env });
+  }
 });
