@@ -8,4 +8,4 @@ debian gcc-aarch64-linux-gnu libc6-dev-arm64-cross qemu-user
 for target in aarch64-apple-darwin aarch64-unknown-linux-musl; do
   [ -d "$(rustc --print target-libdir --target $target)" ] || rustup target add $target
 done
-pypi zig cargo-zigbuild==0.24.1 ziglang==0.15.2
+pypi zig cargo-zigbuild==0.25.1 ziglang==0.17.1
