@@ -59,6 +59,11 @@ const linksOfScript = (script) => {
   return [...inProse, ...matches(code, /\bhref: ["`]([^"`]+)/g)];
 };
 
+const READMES = execFileSync("git", ["ls-files", "clients/*/README.md", "crates/client/README.md"], { cwd: ROOT })
+  .toString()
+  .trim()
+  .split("\n");
+
 const FORM_LINKS = filesIn(FORM, /\.js$/).flatMap((file) => linksOfScript(read(FORM, file)));
 
 /**
@@ -96,14 +101,23 @@ test("no link leads to the placeholder host", () => {
   assert.deepEqual(toPlaceholder, []);
 });
 
-test("the README of each client and adapter is in the sidebar", () => {
-  const listing = ["ls-files", "clients/*/README.md", "crates/client/README.md"];
-  const readmes = execFileSync("git", listing, { cwd: ROOT, encoding: "utf8" }).trim().split("\n");
+test("a guide that shows the placeholder host begins by installing from the reader's clone", () => {
+  for (const readme of READMES.filter((readme) => read(ROOT, readme).includes("ticketing.example"))) {
+    const [introduction, command] = read(ROOT, readme).split("```");
 
+    assert.match(introduction, /<!-- from clone: \w+ -->\s+$/, `${readme} must begin with a command for a clone`);
+    assert.match(introduction, /`PATH\/TO\/ticketing`/, `${readme} must say what to replace`);
+    assert.match(command, /PATH\/TO\/ticketing\b/, readme);
+    // Go's module path contains the host too, but Go doesn't fetch a module that is replaced.
+    assert.doesNotMatch(introduction + command, /ticketing\.example(?!\/ticketing-client)/, readme);
+  }
+});
+
+test("the README of each client and adapter is in the sidebar", () => {
   const pages = linksOfPage(read(BOOK, "toc.html")).filter((link) => link.endsWith(".html"));
   const titles = pages.flatMap((page) => matches(read(BOOK, page), /<h1 id=[^>]*><a [^>]*>([^<]*)/g));
 
-  for (const readme of readmes) {
+  for (const readme of READMES) {
     const [title] = matches(read(ROOT, readme), /^# (.*)/g);
     assert.ok(titles.includes(title), `${readme} is not in the book; add it to docs/src/SUMMARY.md`);
   }

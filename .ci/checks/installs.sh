@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Installs the wheel, the npm package and the Debian package from target/packages as users do, without Rust, and takes a lock with each.
-# Tests in Python and JavaScript run against them, and the Python client is installed from a git URL.
+# Tests in Python and JavaScript run against them, and the Python client is installed from a clone and from a git URL.
 # .ci/checks/packages.sh tries all clients and platforms.
 set -euo pipefail
 cd "$(dirname "$0")/../.."

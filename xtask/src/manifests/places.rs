@@ -39,6 +39,7 @@ const PLACES: &[(&str, &[&str])] = &[
     (
         "clients/go/README.md",
         &[
+            "go mod edit -replace {{go_module}}=PATH",
             "```sh\ngo mod edit -replace {{go_module}}={{repository_path}}/clients/go@",
             "go mod edit -replace \"{{go_module}}=$CLIENT\" && go mod tidy &&",
         ],
