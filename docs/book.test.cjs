@@ -17,6 +17,7 @@ const HIT_COUNT_MAX = 3;
 
 /** The page or section that each search must find. The search can't tell C, C++ and C# apart. */
 const SEARCHES = {
+  csharp: "csharp.html",
   "daily job": "long-jobs.html#run-a-daily-job",
   Go: "go.html",
   golang: "go.html",
