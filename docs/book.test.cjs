@@ -17,6 +17,7 @@ const HIT_COUNT_MAX = 3;
 
 /** The page or section that each search must find. The search can't tell C, C++ and C# apart. */
 const SEARCHES = {
+  "compromised token": "rotation.html#if-a-token-has-leaked",
   csharp: "csharp.html",
   "daily job": "long-jobs.html#run-a-daily-job",
   Go: "go.html",
@@ -26,8 +27,10 @@ const SEARCHES = {
   Kotlin: "java-kotlin.html",
   Python: "python.html",
   restart: "restarts.html",
+  "revoke token": "rotation.html#if-a-token-has-leaked",
   Ruby: "ruby.html",
   Rust: "rust.html",
+  "stolen token": "rotation.html#if-a-token-has-leaked",
   TypeScript: "javascript.html",
 };
 
