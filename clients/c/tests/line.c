@@ -44,6 +44,11 @@ static void a_suspension_shortens_the_lease_for_good(void **state) {
     assert_in_range(ticketing_ticket_remaining_ms(ticket), 13000, 23000);
     suspend(0);
     assert_in_range(ticketing_ticket_remaining_ms(ticket), 13000, 23000);
+
+    /* The broker must keep comparing the clocks. Once it has handled another grant, its first comparison is over. */
+    skip_time(&pair, SUSPENSION_INTERVAL);
+    ticketing_ticket_free(granted(&pair));
+    confirm_release(&pair);
     suspend(MS(30000));
     assert_int_equal(outcome_of(&ended), TICKETING_ERROR_LEASE_ENDED);
     assert_int_equal(ticketing_ticket_check_lease(ticket), TICKETING_ERROR_LEASE_ENDED);

@@ -204,8 +204,9 @@ void start_release(ticketing_ticket *ticket, call *call) {
 }
 
 ticketing_status outcome_of(call *call) {
+    /* Tests move the time of clock_gettime, which would lengthen this wait by as much. */
     struct timespec until;
-    clock_gettime(CLOCK_REALTIME, &until);
+    timespec_get(&until, TIME_UTC);
     until.tv_sec += REQUEST_TIME_MS / 1000;
     assert_int_equal(sem_timedwait(&call->ended, &until), 0);
     sem_destroy(&call->ended);
