@@ -205,7 +205,20 @@ namespace Ticketing.Tests
             var broker = new Refusing();
             IDistributedLock job = new TicketingLockProvider(broker, Minute).CreateLock("job");
             await Fails(ErrorCode.Busy, () => job.AcquireAsync(TimeSpan.FromMilliseconds(milliseconds)).AsTask());
-            Assert.That(broker.Waits, Is.EqualTo(new[] { 604_800, 604_800, 604_800 }));
+            Assert.That(broker.Asked.Select(options => options.WaitSeconds), Is.EqualTo(new[] { 604_800, 604_800, 604_800 }));
+        }
+
+        [Test]
+        public void EveryAcquireHasTheProvidersLeaseAndHoldMax([Values(0, 500, 255_000, 255_001, -1)] int milliseconds, [Values] bool isLong)
+        {
+            var broker = new Refusing();
+            IDistributedLock job = new TicketingLockProvider(broker, ShortLease, isLong ? Minute : null).CreateLock("job");
+
+            Assert.Catch(() => job.Acquire(TimeSpan.FromMilliseconds(milliseconds)));
+
+            Assert.That(
+                broker.Asked.Select(options => (TimeSpan.FromSeconds(options.LeaseSeconds), options.HoldMax)).Distinct(),
+                Is.EqualTo(new[] { (ShortLease, isLong ? Minute : TimeSpan.Zero) }));
         }
 
         [TestCase(-1)]
@@ -264,12 +277,12 @@ namespace Ticketing.Tests
         /// <summary>Two waits end without a grant, and the third with an error.</summary>
         private sealed class Refusing : IBroker
         {
-            internal List<int> Waits { get; } = new List<int>();
+            internal List<AcquireOptions> Asked { get; } = new List<AcquireOptions>();
 
             public ValueTask<ITicket> AcquireSetAsync(IEnumerable<string> keys, AcquireOptions options, CancellationToken cancellationToken)
             {
-                Waits.Add(options.WaitSeconds);
-                throw Waits.Count < 3 ? (Exception)new LockTimeoutException() : new BusyException();
+                Asked.Add(options);
+                throw Asked.Count < 3 ? (Exception)new LockTimeoutException() : new BusyException();
             }
         }
     }

@@ -30,6 +30,9 @@ namespace Ticketing.Tests
             Assert.Throws<InvalidInputException>(() => Times.WithHoldMax(TimeSpan.FromSeconds(30.5)));
 
         [Test]
+        public void ALongWaitKeepsTheBoundThatWasSetBeforeIt() => Assert.That(Short.WithWaitMax(Patience).HoldMax, Is.EqualTo(Short.HoldMax));
+
+        [Test]
         public Task WorkOutlastsTheLeaseAndALaterRefusal() =>
             Start("GEG").WithLockAsync("k", Short, ticket => Task.Delay(TimeSpan.FromSeconds(4.5), ticket.LeaseEnd));
 
