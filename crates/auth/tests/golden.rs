@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 use std::path::Path;
-use ticketing_auth::{ClientToken, PROOF_SIZE_BYTES, SINGLE_FINGERPRINT};
+use ticketing_auth::{ClientToken, PROOF_SIZE_BYTES, SINGLE_FINGERPRINT, operator_fingerprint};
 
 fn unhex(text: &Value) -> Vec<u8> {
     base16ct::lower::decode_vec(text.as_str().expect("a text")).expect("hex digits")
@@ -52,4 +52,13 @@ fn the_fingerprint_in_single_mode_matches_the_vectors() {
         count += 1;
     }
     assert!(count > 0);
+}
+
+/// The server and its commands share this function, so they would agree on a wrong value too.
+/// See "Operators" in the client protocol.
+#[test]
+fn the_operators_fingerprint_is_the_hash_of_its_name_and_the_servers_fingerprint() {
+    let fingerprint = std::array::from_fn(|at| at as u8);
+    let expected = "d79076592792c09ff06b1157b3b3a00ceed80a3462060b726cea32932907b0fc";
+    assert_eq!(base16ct::lower::encode_string(&operator_fingerprint(&fingerprint)), expected);
 }
