@@ -70,13 +70,15 @@ fn closing_a_session_removes_its_waiters_and_keeps_its_grants() {
 
 #[test]
 fn an_undelivered_grant_passes_to_the_next_waiter() {
+    let requests = [acquire(1, 60, 30, "k"), acquire_set(1, 60, 30, &["k", "l"])];
     // How many bytes of the grant the socket has taken. `None`: the reply was not even fetched.
-    for written in [None, Some(0), Some(1), Some(18), Some(19)] {
+    let sizes = [None, Some(0), Some(1), Some(18), Some(19)];
+    for (request, written) in requests.iter().flat_map(|it| sizes.map(|size| (it, size))) {
         let mut rig = Rig::new();
         let (one, two, three) = (rig.open(), rig.open(), rig.open());
         let token = granted(&rig.send(one, &acquire(1, 0, 30, "k")), 1);
         for session in [two, three] {
-            assert_eq!(rig.send(session, &acquire(1, 60, 30, "k")), []);
+            assert_eq!(rig.send(session, request), []);
         }
         assert_eq!(rig.send(one, &release(2, token, "k")), [released(2)]);
         assert_eq!(rig.woken(), [two.index()]);

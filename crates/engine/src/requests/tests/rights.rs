@@ -216,24 +216,32 @@ fn open_sessions_get_changed_rights_and_keep_those_of_a_removed_token() {
 
 #[test]
 fn the_sessions_of_a_removed_token_end_after_the_grace() {
-    let mut rig = Rig::new();
-    let (old, new) = (Login { token: [1; 32], rights: None }, login(2, "shop", &["a"], None));
-    let (removed, kept) = (rig.log_in(old.clone()), rig.log_in(new.clone()));
-    granted(&rig.send(removed, &acquire(1, 0, 250, "a")), 1);
-    assert_eq!(rig.send(removed, &acquire(2, 255, 9, "a")), []);
-    let (without, with) = ([new.clone()], [old, new]);
-    // The grace begins again when the token is removed for the second time.
-    for accepted in [&without[..], &with, &without, &without] {
-        rig.pass(9 * SECOND);
-        rig.review(accepted, Some(10));
-        assert_eq!(rig.send(removed, &[]), []);
+    let unlimited = |number| Login { token: [number; 32], rights: None };
+    let shop = |number| login(number, "shop", &["a"], None);
+    // During a rotation, both tokens have the same rights.
+    for (old, new) in [(unlimited(1), shop(2)), (unlimited(1), unlimited(2)), (shop(1), shop(2))] {
+        let mut rig = Rig::new();
+        let (removed, kept) = (rig.log_in(old.clone()), rig.log_in(new.clone()));
+        let also_removed = rig.log_in(old.clone());
+        granted(&rig.send(removed, &acquire(1, 0, 250, "a")), 1);
+        assert_eq!(rig.send(removed, &acquire(2, 255, 9, "a")), []);
+
+        let (without, with) = ([new.clone()], [old, new]);
+        // The grace begins again when the token is removed for the second time.
+        for accepted in [&without[..], &with, &without, &without] {
+            rig.pass(9 * SECOND);
+            rig.review(accepted, Some(10));
+            assert_eq!(rig.send(removed, &[]), []);
+        }
+
+        rig.pass(SECOND);
+        rig.review(&without, Some(10));
+        let turns = [removed, also_removed, kept].map(|session| rig.turn(session, &[]));
+        let ended = (Turn::End(EndReason::Withdrawn), vec![]);
+        assert_eq!(turns, [ended.clone(), ended, (Turn::Serve, vec![])], "{with:?}");
+        let table = rig.engine.table();
+        assert_eq!((table.grant_count(), table.waiter_count()), (1, 0));
     }
-    rig.pass(SECOND);
-    rig.review(&without, Some(10));
-    assert_eq!(rig.turn(removed, &[]).0, Turn::End(EndReason::Withdrawn));
-    assert_eq!(rig.send(kept, &[]), []);
-    let table = rig.engine.table();
-    assert_eq!((table.grant_count(), table.waiter_count()), (1, 0));
 }
 
 #[test]
