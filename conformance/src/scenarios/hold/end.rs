@@ -9,6 +9,10 @@ use crate::scenarios::{at_most, timing};
 use crate::suite::scenario::{Group, Scenario, TestContext};
 use std::time::Duration;
 
+/// How long a client may take to report a lost hold. Clients also check the lease once a second, so
+/// a longer limit would pass a client that only notices the loss at that check.
+const NOTICE_DELAY_MAX: Duration = Duration::from_millis(750);
+
 pub(super) fn scenarios() -> Vec<Scenario> {
     let group = Group::Hold;
     vec![
@@ -51,14 +55,19 @@ async fn one_lease(context: TestContext) -> Check {
     hold.server.quiet().await
 }
 
-/// The client neither releases nor acquires on the holder's behalf.
+/// The answer itself causes the notice. The client neither releases nor acquires on the holder's
+/// behalf.
 async fn not_held(context: TestContext) -> Check {
     let mut hold = Hold::start(context.single().await?, 6).await?;
-    let mut end = hold.broker.lease_end(&hold.call);
     let request = hold.next().await?;
+
+    // Asking only now puts the client's next periodic check a whole second after the answer.
+    let mut end = hold.broker.lease_end(&hold.call);
+    hold.broker.remaining(&hold.call).outcome().await?;
+
     let answered = clock::now();
     hold.server.reply(request.conn, &answer('N', request.id())).await?;
-    timing("the end of the hold", Duration::ZERO, answered, end.expect("ended").await?.at)?;
+    at_most("the end of the hold", NOTICE_DELAY_MAX, answered, end.expect("ended").await?.at)?;
     hold.has_ended().await?;
     hold.has_stopped().await
 }
