@@ -1,9 +1,14 @@
-//! TLS 1.2 and 1.3: verification of the authority and the server name.
+//! TLS 1.2 and 1.3: verification of the authority and the server name, and failed writes.
 
+mod acceptor;
+
+use acceptor::acceptor;
 use rustls::SupportedProtocolVersion;
+use socket2::SockRef;
 use std::time::Duration;
 use ticketing_client::{AcquireOptions, Broker, BrokerBuilder, Error, Tls};
-use ticketing_test_models::servers::{Act, Authority, Server};
+use ticketing_test_models::servers::{Act, Authority, Peer, Server};
+use tokio::net::TcpListener;
 
 ticketing_test_models::reset_surroundings!();
 
@@ -91,4 +96,34 @@ async fn a_server_without_tls_is_refused() {
         Broker::builder().address(server.address.to_string()).tls(Tls::CaFile(authority.file()));
     refused(builder, "TLS").await;
     assert_eq!((server.opcodes().as_str(), server.requests()), ("", vec![]));
+}
+
+/// A TLS write can fail after a part of its bytes has been sent.
+#[tokio::test]
+async fn an_acquire_is_withdrawn_after_a_failed_write() {
+    let listener = TcpListener::bind("127.0.0.1:0").await.expect("a free port");
+    let acceptor = acceptor();
+    let accept = async || {
+        let (stream, _) = listener.accept().await.expect("a connection");
+        Peer::accept(acceptor.accept(stream).await.expect("a handshake")).await
+    };
+
+    let builder = Broker::builder().address(listener.local_addr().expect("bound").to_string());
+    let builder = builder.tls(Tls::InsecureAcceptAnyCertificate).client_name("off");
+    let broker = builder.build().expect("valid settings");
+    let broken = accept().await;
+    broker.ready(PATIENCE).await.expect("accepted");
+
+    // The runtime doesn't poll its sockets between the reset and the acquire, so the write is the
+    // first to fail.
+    let nonce = broken.nonce;
+    SockRef::from(broken.stream.get_ref().0).set_linger(Some(Duration::ZERO)).expect("set");
+    drop(broken);
+    let next = tokio::select! {
+        biased;
+        result = broker.acquire("k", AcquireOptions::new()) => panic!("{result:?}"),
+        request = async { accept().await.request().await } => request,
+    };
+
+    assert_eq!(next.withdrawal().map(|acquire| acquire.nonce), Some(nonce), "{next:?}");
 }

@@ -1,6 +1,10 @@
 //! Long holds.
 
 use super::*;
+use crate::lease::Lease;
+use crate::lease::hold::Hold;
+use crate::time::clock::Moment;
+use std::sync::Arc;
 use ticketing_wire_codec::ErrorCode;
 use tokio::time::{sleep, timeout};
 
@@ -130,6 +134,19 @@ async fn a_later_refusal_is_repeated_and_a_loss_is_told_at_once() {
     settle().await;
     assert!(end.is_finished() && ticket.remaining().is_zero());
     assert_quiet(&mut peer).await;
+}
+
+/// The renewal thread finds such a loss while the hold's renewal task is blocked.
+#[tokio::test(start_paused = true)]
+async fn a_loss_is_told_at_once_without_the_renewal_task() {
+    let hold = Arc::new(Hold::new(Moment::now(), seconds(30), seconds(600)));
+    let end = tokio::spawn(Lease::Long(Arc::clone(&hold)).end());
+    settle().await;
+    assert!(!end.is_finished());
+
+    hold.lose();
+    settle().await;
+    assert!(end.is_finished());
 }
 
 #[tokio::test(start_paused = true)]

@@ -342,17 +342,22 @@ async fn an_acquire_cancelled_in_the_queue_is_not_sent() {
 
 #[tokio::test(start_paused = true)]
 async fn a_grant_that_arrives_just_before_cancelling_is_released() {
-    let (broker, mut network) = single();
-    let mut peer = network.accept().await;
-    settle().await;
-    let mut call = Box::pin(broker.acquire("k", options(5, 30)));
-    let request = tokio::select! {
-        _ = &mut call => panic!("not answered yet"),
-        request = peer.request() => request,
-    };
-    peer.reply(request.granted(8)).await;
-    // The call has its reply, but is dropped before it is polled again.
-    settle().await;
-    drop(call);
-    assert_eq!(peer.request().await.token, Some(8));
+    for keys in [&["k"][..], &["a", "b"]] {
+        let (broker, mut network) = single();
+        let mut peer = network.accept().await;
+        settle().await;
+        let mut call = Box::pin(broker.acquire_set(keys, options(5, 30)));
+        let request = tokio::select! {
+            _ = &mut call => panic!("not answered yet"),
+            request = peer.request() => request,
+        };
+
+        peer.reply(request.granted(8)).await;
+        // The call has its reply, but is dropped before it is polled again.
+        settle().await;
+        drop(call);
+
+        let release = peer.request().await;
+        assert_eq!((release.keys, release.token), (request.keys, Some(8)));
+    }
 }

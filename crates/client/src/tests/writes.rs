@@ -88,7 +88,7 @@ async fn outcome(size: usize, is_failed_write_unsent: bool) -> Outcome {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_request_is_unsent_after_a_failed_write_only_on_plain_sockets() {
+async fn a_request_is_unsent_after_a_failed_write_only_if_the_session_may_assume_so() {
     assert_eq!(outcome(0, true).await, Outcome::Unsent);
     assert_eq!(outcome(0, false).await, Outcome::Unanswered);
     assert_eq!(outcome(1, true).await, Outcome::Unanswered);
