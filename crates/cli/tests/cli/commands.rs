@@ -367,16 +367,29 @@ async fn a_signal_ends_the_wait_for_the_lock() {
 
 #[tokio::test]
 async fn the_command_is_dead_before_the_lease_ends() {
-    let server = Server::start(grant).await;
-    let script = "trap 'echo term' TERM; echo ready; while :; do sleep 0.05; done";
-    let arguments = ["lock", "k", "--lease", "3s", "--grace", "2s", "--", "sh", "-c", script];
-    #[expect(clippy::disallowed_methods, reason = "compared with the lease")]
-    let begin = Instant::now();
-    let output = output(ticketing(server.address, &arguments)).await;
-    assert_eq!((code(&output), stdout(&output)), (128 + 9, "ready\nterm\n"), "{output:?}");
-    assert!(stderr(&output).contains("terminating") && stderr(&output).contains("killing"));
-    assert!(begin.elapsed() >= Duration::from_millis(2_850), "{:?}", begin.elapsed());
-    assert_eq!(server.opcodes(), "AR");
+    let run = async |first: &str| {
+        let server = Server::start(grant).await;
+        // `late` comes 1.5 s after the lease, so that a busy machine has time to deliver KILL.
+        let script = format!(
+            "(trap '' TERM; sleep 4.5; echo late) & trap 'echo term' TERM; {first}; \
+             while :; do sleep 0.05; done"
+        );
+        let arguments = ["lock", "k", "--lease", "3s", "--grace", "2s", "--", "sh", "-c", &script];
+        #[expect(clippy::disallowed_methods, reason = "compared with the lease")]
+        let begin = Instant::now();
+        let output = output(ticketing(server.address, &arguments)).await;
+
+        assert_eq!(code(&output), 128 + 9, "{output:?}");
+        assert!(stderr(&output).contains("terminating") && stderr(&output).contains("killing"));
+        assert!(begin.elapsed() >= Duration::from_millis(2_850), "{:?}", begin.elapsed());
+        assert_eq!(server.opcodes(), "AR");
+        stdout(&output).to_owned()
+    };
+
+    // After a pause of the process that watches the lease, no time is left for the grace period.
+    let pause = "kill -s STOP $PPID; sleep 3; kill -s CONT $PPID";
+    let (plain, paused) = tokio::join!(run("echo ready"), run(pause));
+    assert_eq!((&*plain, &*paused), ("ready\nterm\n", ""));
 }
 
 #[tokio::test]

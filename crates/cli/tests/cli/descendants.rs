@@ -1,5 +1,6 @@
 //! What becomes of the command's descendants, whatever their group or session.
 
+use crate::command::refusal::{without_keeper, without_kill};
 use crate::command::{
     PATIENCE, code, end, is_gone, output, signal, started, stderr, stdout, ticketing,
 };
@@ -142,6 +143,34 @@ async fn a_process_left_behind_in_another_group_is_ended_after_the_grace_time() 
     let output = ended.expect("in time");
     assert!(code(&output) == 124 && stderr(&output).contains("--wait-all"), "{output:?}");
     job.assert_step_ended_before_the_release(&output);
+}
+
+#[tokio::test]
+async fn without_a_keeper_the_commands_group_ends_before_the_release() {
+    let run = async |flags: &[&str], last: &str, expected: i32| {
+        let job = Job::new().await;
+        let script = format!(
+            "cat /proc/$PPID/comm; (trap '' TERM; exec {STEP}) & \
+             until [ -s step ]; do sleep 0.02; done; {last}"
+        );
+        let output = output(without_keeper(job.command(flags, &script))).await;
+        assert_eq!((code(&output), stdout(&output)), (expected, "ticketing\n\n"), "{output:?}");
+        job.assert_step_ended_before_the_release(&output);
+    };
+    tokio::join!(
+        run(&["--grace", "100ms"], "exit 0", 124),
+        run(&["--grace", "100ms"], "kill $PPID; wait", 128 + 15),
+        run(&["--lease", "3s"], "wait", 128 + 15)
+    );
+}
+
+#[tokio::test]
+async fn the_lock_is_not_released_while_a_process_cannot_be_killed() {
+    let job = Job::new().await;
+    let script = format!("trap '' TERM; {STEP} & until [ -s step ]; do sleep 0.02; done");
+    let output = output(without_kill(job.command(&["--grace", "0s"], &script))).await;
+    assert!(code(&output) == 124 && stderr(&output).contains("cannot be killed"), "{output:?}");
+    assert_eq!(job.server.opcodes(), "A");
 }
 
 #[tokio::test]

@@ -2,7 +2,9 @@
 
 use crate::command::servers::{ONE, Servers, Setup};
 use crate::command::{code, end, output, program, signal, stderr, stdout, ticketing, until};
+use std::sync::OnceLock;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
+use std::time::{Duration, Instant};
 use ticketing_test_models::servers::{Act, Request, Server};
 use ticketing_wire_codec::{ErrorCode, Reply};
 
@@ -231,6 +233,29 @@ async fn the_wait_of_a_run_with_a_minimum_covers_an_outage() {
     .await;
     let output = output(ticketing(server.address, &WAITING)).await;
     assert_eq!((code(&output), stdout(&output)), (0, "ran\n"), "{output:?}");
+}
+
+#[tokio::test]
+#[expect(clippy::disallowed_methods, reason = "compared with the lease")]
+async fn a_run_is_left_to_another_host_if_the_minimum_hold_has_used_up_the_budget() {
+    static BEGAN: OnceLock<Instant> = OnceLock::new();
+    let server = Server::start(|request| {
+        let is_early = BEGAN.get_or_init(Instant::now).elapsed() < Duration::from_secs(2);
+        if is_early && request.keys[0] == "k#min" {
+            return Act::Reply(Reply::Refused {
+                request_id: request.id,
+                code: ErrorCode::NoLeader,
+            });
+        }
+        grant(request)
+    })
+    .await;
+
+    let line = "lock k --hold-min 9s --lease 60s --grace 0s --budget 58s -- echo ran";
+    let output = output(ticketing(server.address, &Vec::from_iter(line.split(' ')))).await;
+
+    assert_eq!((code(&output), stdout(&output)), (75, ""), "{output:?}");
+    assert!(server.opcodes().ends_with("ARR"), "{}", server.opcodes());
 }
 
 #[tokio::test]

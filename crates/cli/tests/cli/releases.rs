@@ -55,6 +55,14 @@ async fn a_lost_lock_is_no_success() {
 }
 
 #[tokio::test]
+#[cfg(target_os = "linux")]
+async fn a_lock_that_expired_while_the_keeper_was_stopped_is_no_success() {
+    // The command exits with 0 at once. A daemon resumes the keeper after the lease.
+    let job = "kill -s STOP $PPID; setsid sh -c \"sleep 3; kill -s CONT $PPID\" &";
+    assert_eq!(run(forget_the_lock, "3s", job).await, (124, LOST));
+}
+
+#[tokio::test]
 async fn a_release_that_was_sent_twice_only_warns() {
     let scripts: [fn(&Request) -> Act; 3] = [
         after_first_release!(_ => Act::Cut),

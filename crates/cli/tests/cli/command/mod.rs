@@ -1,5 +1,7 @@
 //! Runs the `ticketing` command line as a process.
 
+#[cfg(target_os = "linux")]
+pub(crate) mod refusal;
 pub(crate) mod servers;
 #[cfg(target_os = "linux")]
 pub(crate) mod terminal;
