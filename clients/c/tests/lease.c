@@ -60,6 +60,24 @@ static void a_lease_is_long_enough_if_the_lock_is_released_in_time(void **state)
     end(&pair);
 }
 
+static void a_release_is_too_late_if_a_suspension_has_ended_the_lease(void **state) {
+    (void)state;
+    pair pair = connect_pair();
+    call released;
+    ticketing_ticket *ticket = granted(&pair);
+
+    /* Don't read the lease before the release, because a ticket remembers a suspension that it has seen. */
+    suspend(MS(1000) * TIMES.lease_seconds);
+    start_release(ticket, &released);
+    received release = next_release(&pair);
+    reply_to(&pair, &release, 'R');
+    assert_int_equal(outcome_of(&released), TICKETING_OK);
+
+    assert_int_equal(ticketing_ticket_check_lease(ticket), TICKETING_ERROR_LEASE_ENDED);
+    ticketing_ticket_free(ticket);
+    end(&pair);
+}
+
 /* Cuts all connections, and waits until the broker has noticed. */
 static void disconnect(pair *pair) {
     for (size_t peer = 0; peer < PEER_COUNT; peer++) {
@@ -184,6 +202,7 @@ int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_end_of_the_lease_is_reported_once),
         cmocka_unit_test(a_lease_is_long_enough_if_the_lock_is_released_in_time),
+        cmocka_unit_test_teardown(a_release_is_too_late_if_a_suspension_has_ended_the_lease, reset_clocks),
         cmocka_unit_test_teardown(a_release_proves_a_loss_unless_it_may_have_freed_the_key, reset_clocks),
         cmocka_unit_test_teardown(a_callback_that_is_too_late_gets_no_ticket, reset_clocks),
     };
