@@ -181,6 +181,10 @@ class TlsTest {
         for (String other : List.of("*", "*.test", "*.*.test", "shop_*.example.test", "example.test", "shop_locks")) {
             assertFalse(ServerIdentity.of("shop_locks.example.test").matches(other), other);
         }
+        for (String other : List.of("shop_locks.eu.example.test", "shop_example.test", "shop_locks.example.test.eu")) {
+            assertFalse(ServerIdentity.of(other).matches("*.example.test"), other);
+        }
+        assertFalse(ServerIdentity.of("shop_locks.test").matches("*.shop_locks.test"));
         assertFalse(ServerIdentity.of("shop_locks.test").matches("*.test"));
         assertFalse(ServerIdentity.of("shop_locks").matches("*"));
     }
