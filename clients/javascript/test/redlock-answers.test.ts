@@ -88,15 +88,21 @@ test("an extension without an answer ends with the release, or when the broker c
 });
 
 test("a first renewal that is confirmed after the lease does not revive the lock", { timeout: MINUTE_MS }, async () => {
-  const { redlock } = await start("G", ({ peer, requestId }) => {
+  const answered = Promise.withResolvers<undefined>();
+  const { redlock, seen } = await start("G", ({ peer, requestId }) => {
     peer.reply("G", requestId);
-    // Until the lease has ended, but not the one that this renewal would begin.
-    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 1_500);
+    // Block until the lease has ended, but not the one that this renewal would begin. Blocking again would end a revived lock.
+    if (seen().length === 1) Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 1_500);
+    answered.resolve(undefined);
   });
-  await assert.rejects(
-    redlock.using(["a"], 1_000, (signal) => once(signal, "abort")),
-    ExecutionError,
-  );
+
+  const work = redlock.using(["a"], 1_000, async (signal) => {
+    await Promise.race([answered.promise, once(signal, "abort")]);
+    // A connection's answers arrive in order, so this grant follows the confirmation.
+    await (await redlock.acquire(["b"], MINUTE_MS)).release();
+  });
+
+  await assert.rejects(work, { name: "ExecutionError", message: /has ended/ });
 });
 
 test("a free key is granted even if the program blocks the event loop for the whole wait", async () => {

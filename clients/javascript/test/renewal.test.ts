@@ -60,6 +60,22 @@ test("a suspension during a renewal shortens the renewed lease", async (context)
   assert.ok(renewedMs < LEASE_MS - suspensionMs + CLOCK_ERROR_MS, `${renewedMs} ms`);
 });
 
+test("a lock that becomes a long hold keeps its lease while the renewal is unanswered, and after a refusal", async () => {
+  const answer = friendly();
+  const renewal = Promise.withResolvers<Received>();
+  const server = await serve({ onRequest: (request) => (request.op === "G" ? renewal.resolve(request) : answer(request)) });
+  const ticket = await connect(server.address).acquire("a", TIMES);
+  const { validBefore } = ticket;
+
+  const renewed = ticket.keepRenewing(60, performance.now(), 0);
+  const { peer, requestId } = await renewal.promise;
+  assert.equal(ticket.validBefore, validBefore);
+
+  peer.reply("E", requestId, Buffer.from([1]));
+  await assert.rejects(renewed, { code: "HoldRefused" });
+  assert.equal(ticket.validBefore, validBefore);
+});
+
 test("the renewals do not keep a forgotten ticket", async () => {
   setFlagsFromString("--expose-gc");
   const collect = runInNewContext("gc") as () => void;
