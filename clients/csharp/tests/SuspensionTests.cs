@@ -31,13 +31,24 @@ namespace Ticketing.Tests
         }
 
         [Test]
-        public Task ASuspensionEndsTheLease() =>
-            Fails(ErrorCode.LeaseEnded, () => Start(ScriptedServer.GrantAll()).WithLockAsync("k", Long, async ticket =>
+        public Task ASuspensionEndsTheLease()
+        {
+            Broker broker = Start(ScriptedServer.GrantAll());
+            return Fails(ErrorCode.LeaseEnded, () => broker.WithLockAsync("k", Long, async ticket =>
             {
                 CancellationToken end = ticket.LeaseEnd;
+
+                // The client must keep comparing the clocks. Once the shorter lease has ended, the first comparison is over.
+                Ticket shorter = await broker.AcquireAsync("l", new AcquireOptions(TimeSpan.FromSeconds(5), TimeSpan.FromSeconds(100)));
+                CancellationToken shorterEnd = shorter.LeaseEnd;
+                sleptSeconds = 101;
+                await ScriptedServer.Until(() => shorterEnd.IsCancellationRequested, "the end of the shorter lease");
+                shorter.Abandon();
+
                 sleptSeconds = 201;
                 await ScriptedServer.Until(() => end.IsCancellationRequested, "the end of the lease");
             }));
+        }
 
         [TestCase(false)]
         [TestCase(true)]

@@ -107,7 +107,7 @@ test("a suspension moves the end of the lease earlier, and nothing moves it late
   const setAhead = injectWallClock(context);
   const server = await serve({ onRequest: friendly() });
   const ticket = await connect(server.address).acquire("k", TIMES);
-  const { validBefore, signal } = ticket;
+  const { validBefore } = ticket;
   for (const harmless of [40, -60_000]) {
     setAhead(harmless);
     assert.equal(ticket.validBefore, validBefore);
@@ -120,8 +120,20 @@ test("a suspension moves the end of the lease earlier, and nothing moves it late
   setAhead(0);
   assert.equal(ticket.validBefore, moved);
   assert.ok(Object.keys(ticket).includes("validBefore"));
-  setAhead(30_000);
-  await until(() => signal.aborted, "the notice");
+});
+
+test("the signal aborts after a suspension, even if an earlier comparison of the clocks found time left", async (context) => {
+  const setAhead = injectWallClock(context);
+  const broker = connect((await serve({ onRequest: friendly() })).address);
+  const { signal: longer } = await broker.acquire("a", { wait: 5, lease: 200 });
+  const { signal: shorter } = await broker.acquire("b", { wait: 5, lease: 100 });
+
+  setAhead(101_000);
+  await until(() => shorter.aborted, "the end of the shorter lease");
+  assert.equal(longer.aborted, false);
+
+  setAhead(201_000);
+  await until(() => longer.aborted, "the end of the longer lease");
 });
 
 test("a suspension before the grant is InsufficientLease, and one during the work LeaseEnded", async (context) => {

@@ -8,6 +8,7 @@ import sys
 import threading
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
+from types import SimpleNamespace
 
 import pytest
 
@@ -145,3 +146,25 @@ def test_the_end_of_the_lease_is_reported_within_a_second_of_a_suspension() -> N
     world.lead += 40
     world.pass_time(60)
     assert ended == [1004]
+
+
+def test_a_suspension_is_noticed_within_a_second_even_after_the_broker_has_closed(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    def sleep(seconds: float) -> None:
+        world.now += seconds
+        if world.now > 1003.5:
+            world.lead += 40
+
+    monkeypatch.setattr("ticketing._core.lease_end.time", SimpleNamespace(sleep=sleep))
+    world = World().up()
+    grant = granted(world)
+    assert isinstance(grant, Grant)
+    ended = threading.Event()
+    lease_end = LeaseEnd(world.engine.timers, grant, lambda _: ended.set(), lambda tell: tell())
+    lease_end.add(lambda: None)
+
+    lease_end.outlive_engine()
+
+    assert ended.wait(PATIENCE)
+    assert world.now == 1004

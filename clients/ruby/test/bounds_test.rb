@@ -100,6 +100,17 @@ class BoundsTest < Minitest::Test
     assert_equal [1004], ended
   end
 
+  def test_the_thread_that_watches_a_lease_after_closing_notices_a_suspension_within_a_second
+    world = World.single
+    lease_end = LeaseEnd.new(world.context, granted(world))
+    lease_end.add(-> {})
+    2.times { assert_equal 1, lease_end.seconds_to_sleep }
+
+    world.lead += 40
+
+    assert_nil lease_end.seconds_to_sleep
+  end
+
   def test_a_collected_ticket_warns_only_while_the_program_may_rely_on_it
     world = World.single
     released = world.grant.tap { |grant| world.release(grant) }

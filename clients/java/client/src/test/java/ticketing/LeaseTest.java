@@ -86,6 +86,14 @@ class LeaseTest {
     void aSuspensionEndsTheLease() throws Exception {
         Ticket ticket = broker.acquire("k", LONG);
         CompletableFuture<Void> end = ticket.leaseEnd();
+
+        // The client must keep comparing the clocks. Once the shorter lease has ended, the first comparison is over.
+        Ticket shorter = broker.acquire("l", AcquireOptions.of(Duration.ofSeconds(5), Duration.ofSeconds(100)));
+        CompletableFuture<Void> shorterEnd = shorter.leaseEnd();
+        sleptMillis.set(101_000);
+        shorterEnd.get(5, TimeUnit.SECONDS);
+        shorter.release();
+
         sleptMillis.set(201_000);
         end.get(5, TimeUnit.SECONDS);
         assertEquals(Duration.ZERO, ticket.remaining());
