@@ -93,7 +93,8 @@ DAYS=365 self_signed self-signed-expired locks.example $NAME
 
 # Signed with the keys of servers.
 openssl req -new -key server.key -subj '/CN=Test version-1' | openssl x509 -req -CA root.pem -CAkey root.key -days "$DAYS" -out version-1.pem
-for name in server self-signed-server by-plain-root version-1; do
+openssl req -new -key server.key -subj /CN=locks.example | openssl x509 -req -key server.key -days "$DAYS" -extfile <(echo $NAME) -out self-signed-plain.pem
+for name in server self-signed-server self-signed-plain by-plain-root version-1; do
   cp p384.key signed-by-$name.key
   issued signed-by-$name 'Test impostor' $name "${SERVER[@]}" subjectAltName=DNS:other.example
 done
