@@ -19,6 +19,8 @@ use std::time::Duration;
 const OUTAGE: Duration = Duration::from_millis(7_500);
 /// Longer than a whole round with its grace.
 const LONG_OUTAGE: Duration = Duration::from_secs(270);
+/// An outage that would use up a withdrawal's time, if that time counted from the first attempt.
+const BEYOND_RELEASE_WINDOW: Duration = RELEASE_WINDOW.saturating_add(QUIET_TIME);
 
 pub(super) fn scenarios() -> Vec<Scenario> {
     let group = Group::Wait;
@@ -39,8 +41,14 @@ pub(super) fn scenarios() -> Vec<Scenario> {
         Scenario::new(group, "token-refused-on-one-connection", token_on_one_connection),
         Scenario::new(group, "cancel-during-an-outage", cancelled),
         Scenario::new(group, "cancel-moves-the-withdrawal-to-the-background", background),
-        Scenario::new(group, "close-during-a-short-outage", closed_and_confirmed),
-        Scenario::new(group, "close-during-a-long-outage", closed),
+        Scenario::new(group, "cancel-and-close-during-a-long-outage", cancelled_and_closed),
+        Scenario::new(group, "close-during-a-short-outage", |context| {
+            closed_and_confirmed(context, Duration::ZERO)
+        }),
+        Scenario::new(group, "close-during-a-long-outage", |context| {
+            closed_and_confirmed(context, BEYOND_RELEASE_WINDOW)
+        }),
+        Scenario::new(group, "close-during-an-endless-outage", closed),
     ]
 }
 
@@ -68,6 +76,16 @@ impl Wait {
                 return Ok(());
             }
         }
+    }
+
+    /// Checks that a closing broker retries the withdrawal until the server confirms it.
+    async fn withdraws_while_closing(&mut self, mut close: Pending) -> Check {
+        self.refuse_withdrawals(QUIET_TIME).await?;
+        let withdrawal = self.withdrawal().await?;
+        self.server.reply_success(&withdrawal, TOKEN).await?;
+
+        close.expect("ok").await?;
+        self.server.quiet().await
     }
 }
 
@@ -166,17 +184,18 @@ async fn cancelled(context: TestContext) -> Check {
     wait.leaves_no_lock().await
 }
 
-/// Returns a call whose request is lost, and whose withdrawal has been refused once.
-async fn withdrawing(context: &TestContext) -> Check<Wait> {
+/// Returns a call whose request is lost, and whose withdrawal has been refused at least once, and
+/// for at least `time`.
+async fn withdrawing(context: &TestContext, time: Duration) -> Check<Wait> {
     let mut wait = Wait::in_second_round(context).await?;
     wait.server.cut(wait.request.conn, Cut::Close);
-    wait.refuse_withdrawals(Duration::ZERO).await?;
+    wait.refuse_withdrawals(time).await?;
     Ok(wait)
 }
 
 /// `close()` shows where the withdrawal is, because it does not wait for the background.
 async fn background(context: TestContext) -> Check {
-    let mut wait = withdrawing(&context).await?;
+    let mut wait = withdrawing(&context, Duration::ZERO).await?;
     let earliest = clock::now();
     wait.cancel().await?;
     wait.refuse_withdrawals(RELEASE_WINDOW + LATENESS_MAX).await?;
@@ -185,18 +204,21 @@ async fn background(context: TestContext) -> Check {
     timing("close", Duration::ZERO, Moment { earliest, latest: close.at }, outcome.at)
 }
 
-async fn closed_and_confirmed(context: TestContext) -> Check {
-    let mut wait = withdrawing(&context).await?;
-    let mut close = wait.close().await?;
-    wait.refuse_withdrawals(QUIET_TIME).await?;
-    let withdrawal = wait.withdrawal().await?;
-    wait.server.reply_success(&withdrawal, TOKEN).await?;
-    close.expect("ok").await?;
-    wait.server.quiet().await
+async fn cancelled_and_closed(context: TestContext) -> Check {
+    let mut wait = withdrawing(&context, BEYOND_RELEASE_WINDOW).await?;
+    wait.cancel().await?;
+    let close = wait.broker.close();
+    wait.withdraws_while_closing(close).await
+}
+
+async fn closed_and_confirmed(context: TestContext, time: Duration) -> Check {
+    let mut wait = withdrawing(&context, time).await?;
+    let close = wait.close().await?;
+    wait.withdraws_while_closing(close).await
 }
 
 async fn closed(context: TestContext) -> Check {
-    let mut wait = withdrawing(&context).await?;
+    let mut wait = withdrawing(&context, Duration::ZERO).await?;
     wait.stop_server();
     let mut close = wait.close().await?;
     let outcome = close.expect("ok").await?;
