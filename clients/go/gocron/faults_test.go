@@ -7,6 +7,7 @@ import (
 	"io"
 	"log/slog"
 	"net"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -120,5 +121,37 @@ func TestLeadershipThatEndsDuringItsElectionBeginsNoJob(t *testing.T) {
 	check(t, err)
 	if err = elector.IsLeader(context.Background()); !errors.Is(err, ticketing.ErrInsufficientLease) {
 		t.Fatalf("IsLeader returned %v", err)
+	}
+}
+
+func TestLockThatEndsWhileItsMarkerIsAcquiredBeginsNoJob(t *testing.T) {
+	t.Parallel()
+	const hold = time.Second
+	slow := ticketing.Listener{Acquired: func(keys []string, _ time.Duration) {
+		if strings.HasSuffix(keys[0], markerSuffix) {
+			time.Sleep(hold)
+		}
+	}}
+	broker, err := ticketing.Open(startServer(t, true).address, ticketing.WithListener(slow))
+	check(t, err)
+	defer broker.Close()
+	locker, err := NewLocker(broker, time.Minute, Options{Lease: hold, HoldMax: hold})
+	check(t, err)
+
+	if _, err = locker.Lock(context.Background(), jobName); !errors.Is(err, ticketing.ErrInsufficientLease) {
+		t.Fatalf("Lock returned %v", err)
+	}
+}
+
+func TestLockThatEndsBeforeItsTaskBeginsNoWork(t *testing.T) {
+	t.Parallel()
+	ended := ticketing.FakeTicket(ticketing.FakeGrant{Lease: -time.Second})
+
+	err := run(context.Background(), &held{ticket: ended}, func(context.Context, *ticketing.Ticket) error {
+		t.Error("the work has begun")
+		return nil
+	})
+	if !errors.Is(err, ticketing.ErrLeaseEnded) {
+		t.Fatalf("the task returned %v", err)
 	}
 }

@@ -2,6 +2,8 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import type { TaskContext } from "node-cron";
+import { TicketingCoordinator } from "../src/adapters/node-cron.js";
 import Redlock, { ExecutionError } from "../src/adapters/redlock.js";
 import { runOnce } from "../src/adapters/run-once.js";
 import { wallClock } from "../src/clock.js";
@@ -92,6 +94,31 @@ for (const [name, lastKey, run] of FORMS) {
     assert.deepEqual([...outcomes], ["InsufficientLeaseError", "began in time"]);
   });
 }
+
+test("node-cron begins no run if its lock ends while the marker is acquired", async (context) => {
+  const skip = skipper(context);
+  const broker = connect((await serve({ onRequest: friendly() })).address, {
+    listener: { acquired: ({ keys }) => (keys[0] === "a#min" ? skip(MINUTE_MS) : undefined) },
+  });
+  const coordinator = new TicketingCoordinator(broker, { holdMax: 600, logger: QUIET });
+
+  await assert.rejects(coordinator.shouldRun("a", 200_000), InsufficientLeaseError);
+});
+
+test("node-cron's task begins no work if its lock has ended since it was acquired", async (context) => {
+  const skip = skipper(context);
+  const broker = connect((await serve({ onRequest: friendly() })).address);
+  const coordinator = new TicketingCoordinator(broker, { holdMax: 600, logger: QUIET });
+  const date = new Date();
+  const name = `a:${date.toISOString()}`;
+  assert.ok(await coordinator.shouldRun(name, 200_000));
+
+  skip(MINUTE_MS);
+
+  const task = coordinator.task(() => assert.fail("the work has begun"));
+  await assert.rejects(task({ task: { name: "a" }, date } as TaskContext), LeaseEndedError);
+  await coordinator.onComplete(name);
+});
 
 test("an extension far beyond the lease warns once for a broker, and each loss is reported", async (context) => {
   const skip = skipper(context);
