@@ -11,7 +11,7 @@ pub(crate) fn without_kill(command: Command) -> Command {
     refusing(command, libc::SYS_kill, 1, libc::SIGKILL)
 }
 
-/// The command line finds that it can't adopt orphans, so it runs as one process, as on macOS.
+/// The command line can't check whether it may adopt orphans, so it starts no keeper.
 pub(crate) fn without_keeper(command: Command) -> Command {
     refusing(command, libc::SYS_prctl, 0, libc::PR_GET_CHILD_SUBREAPER)
 }
