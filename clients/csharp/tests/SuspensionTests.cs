@@ -50,6 +50,18 @@ namespace Ticketing.Tests
             }));
         }
 
+        [Test]
+        public Task AReleaseIsTooLateIfASuspensionHasEndedTheLease()
+        {
+            Broker broker = Start(ScriptedServer.GrantAll());
+            return Fails(ErrorCode.LeaseEnded, () => broker.WithLockAsync("k", Long, _ =>
+            {
+                // Don't read the lease before the release, because a ticket remembers a suspension that it has seen.
+                sleptSeconds = 201;
+                return Task.CompletedTask;
+            }));
+        }
+
         [TestCase(false)]
         [TestCase(true)]
         public async Task HandleLostTokenIsCancelledWhenItIsReadAfterASuspension(bool isLong)

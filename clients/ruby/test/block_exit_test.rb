@@ -29,6 +29,14 @@ class BlockExitTest < Minitest::Test
     end
   end
 
+  def test_a_release_is_too_late_if_a_suspension_has_ended_the_lease
+    suspended = 0
+    stubbing(Ticketing::Clocks, :wall, -> { Time.now.to_f + suspended }) do
+      # Don't read the lease before the release, because a ticket remembers a suspension that it has seen.
+      assert_raises(Ticketing::LeaseEndedError) { in_time { suspended = 31 } }
+    end
+  end
+
   def test_a_block_that_released_in_time_may_break_later
     result = @broker.acquire("k", wait: 5, lease: 1) do |ticket|
       ticket.release

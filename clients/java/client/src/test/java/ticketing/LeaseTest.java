@@ -132,6 +132,17 @@ class LeaseTest {
     }
 
     @Test
+    void aReleaseIsTooLateIfASuspensionHasEndedTheLease() {
+        Ticket ticket = broker.acquire("k", LONG);
+
+        // Don't read the lease before the release, because a ticket remembers a suspension that it has seen.
+        sleptMillis.set(201_000);
+        ticket.release();
+
+        assertThrows(TicketingException.LeaseEnded.class, ticket::close);
+    }
+
+    @Test
     void aBlockMayGoOnAfterItHasReleasedItsLock() {
         try (Ticket ticket = broker.acquire("k", SECOND)) {
             ticket.release();
