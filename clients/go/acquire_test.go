@@ -297,18 +297,32 @@ func (c pausedContext) Done() <-chan struct{} {
 
 func TestDeadlineThatCoincidesWithTheGrantLosesNoTicket(t *testing.T) {
 	const limit, token = 200 * time.Millisecond, 8
+	shapes := []struct {
+		keys    []string
+		grant   wire.Op
+		release wire.Kind
+	}{
+		{[]string{"k"}, wire.Granted, wire.Release},
+		{[]string{"a", "b"}, wire.GrantedSet, wire.ReleaseSet},
+	}
+
 	// If both are ready, select picks the grant or the deadline at random, so each order gets many rounds.
-	for round := range 150 {
+	for round := range 150 * len(shapes) {
+		shape := shapes[round%len(shapes)]
 		synctest.Test(t, func(t *testing.T) {
 			_, broker, theirs := stuck(t)
 			requests := arrivals(&peer{t: t, Conn: theirs})
 			ctx, cancel := context.WithTimeout(background, limit)
 			defer cancel()
-			done := acquire(pausedContext{ctx}, broker, "k", terms10)
+			done := make(chan outcome, 1)
+			go func() {
+				ticket, err := broker.AcquireSet(pausedContext{ctx}, shape.keys, terms10)
+				done <- outcome{ticket, err}
+			}()
 			request := next(t, requests)
 
 			time.Sleep(limit + time.Duration(round%3-1)) // Just before the deadline, at it, or just after it.
-			request.from.reply(wire.Reply{Op: wire.Granted, ID: request.ID, Token: token})
+			request.from.reply(wire.Reply{Op: shape.grant, ID: request.ID, Token: token})
 			got := await(t, done)
 			if got.err == nil {
 				got.ticket.Abandon()
@@ -321,7 +335,7 @@ func TestDeadlineThatCoincidesWithTheGrantLosesNoTicket(t *testing.T) {
 			if release.Keys[0] == wire.WithdrawalKey(request.from.nonce) {
 				release = next(t, requests)
 			}
-			if release.Kind != wire.Release || release.Token != token || time.Since(began) != 0 {
+			if release.Kind != shape.release || release.Token != token || time.Since(began) != 0 {
 				t.Fatalf("sent %+v after %v, want an immediate release", release.Request, time.Since(began))
 			}
 		})
