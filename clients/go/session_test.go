@@ -2,6 +2,7 @@ package ticketing
 
 import (
 	"bytes"
+	"crypto/tls"
 	"net"
 	"slices"
 	"testing"
@@ -55,6 +56,23 @@ func TestFailedWriteLeavesLaterRequestsUnsent(t *testing.T) {
 		if sent != 1+lost {
 			t.Errorf("%d bytes accepted: %d of 2 requests are marked as sent", accepted, sent-1)
 		}
+	}
+}
+
+// A TLS write can fail after some of its bytes have been sent, and still report that it has written none.
+func TestAcquireCountsAsSentAfterAFailedTLSWrite(t *testing.T) {
+	broker := unconnected(t)
+	defer broker.Close()
+	ours, _ := net.Pipe()
+	ours.Close()
+	s := newSession(broker.router.connections[0], tls.Client(ours, &tls.Config{ServerName: "localhost"}), wire.Nonce{})
+	defer s.stop()
+
+	r := &request{Request: wire.Request{Kind: wire.Acquire, Lease: 30, Keys: []string{"k"}}}
+	s.submit(r) // The session is idle, so the caller writes.
+
+	if s.writeErr == nil || r.state != stateSent {
+		t.Errorf("write with %v: the request's state is %d, want %d", s.writeErr, r.state, stateSent)
 	}
 }
 

@@ -31,6 +31,35 @@ class TlsTest < Minitest::Test
     accepts(:TLS1_3, OWN.ca)
   end
 
+  # A TLS write can fail after some of its bytes have been sent.
+  def test_an_acquire_is_withdrawn_after_a_failed_write
+    script = Script.new(OWN.server(:TLS1_3))
+    broker = Ticketing.open(script.address, tls: OWN.ca, timing: Script::QUICK)
+    broken = script.accept
+    broker.ready(Server::TIMEOUT)
+    fail_writes(broker, broken)
+
+    call = Thread.new { assert_raises(BusyError) { broker.acquire("k", wait: 60, lease: 30) } }
+    assert broken.socket.to_io.wait_readable(Server::TIMEOUT), "the client kept the connection"
+    script.peers.delete(broken).socket.to_io.close
+    script.accept
+
+    assert_equal ["\0#{broken.nonce.unpack1("H*")}"], script.answer("R").keys
+    script.answer("B")
+    call.join
+  ensure
+    broker&.close
+    script&.close
+  end
+
+  # Makes the client's writes fail on its connection to this peer.
+  def fail_writes(broker, peer)
+    transports = broker.instance_variable_get(:@backends).current.instance_variable_get(:@transports).values
+    port = peer.socket.to_io.remote_address.ip_port
+    transport = transports.find { |each| each.to_io.local_address.ip_port == port }
+    transport.instance_variable_get(:@io).define_singleton_method(:write_nonblock) { |*| raise Errno::EPIPE }
+  end
+
   def own_context(verify_hostname)
     context = OpenSSL::SSL::SSLContext.new
     context.ca_file = OWN.ca
