@@ -10,7 +10,7 @@ mod stalls;
 use cluster::Cluster;
 use machine::TestMachine;
 use ticketing_raft_log::limits::ELECTION_TICKS_MAX;
-use ticketing_raft_log::{Body, Message, NodeId, Output, RaftLog, VoteKind};
+use ticketing_raft_log::{Body, Entry, Message, NodeId, Output, Payload, RaftLog, VoteKind};
 use ticketing_test_models::seeds;
 
 fn run(seed: u64) {
@@ -85,6 +85,35 @@ fn an_election_does_not_time_out_while_the_own_vote_is_written() {
     log.written(&mut machine, &mut out);
     let is_vote = |it: &Message| matches!(it.body, Body::Vote { kind: VoteKind::Real, .. });
     assert_eq!(out.messages.iter().map(is_vote).collect::<Vec<_>>(), [true; 2]);
+}
+
+#[test]
+fn a_write_begins_with_the_first_entry_that_is_new_or_was_replaced() {
+    let voters = [0, 1, 2].map(|slot| NodeId::new(1, slot).expect("valid"));
+    let entry = |index, term| Entry { index, term, payload: Payload::Data(vec![0; 8].into()) };
+    let append = |leader: usize, previous_term, entry: Entry| {
+        let (term, previous_index) = (entry.term, entry.index - 1);
+        let body = Body::Append { previous_index, previous_term, commit: 1, entries: vec![entry] };
+        Message { from: voters[leader], to: voters[0], term, body }
+    };
+
+    // Entry 2 is in the current write and entry 3 waits for the next, when a new leader appends.
+    for (index, previous_term, expected) in [
+        (2, 1, vec![entry(2, 3)]),
+        (3, 2, vec![entry(3, 3)]),
+        (4, 2, vec![entry(3, 2), entry(4, 3)]),
+    ] {
+        let (mut machine, mut out) = (TestMachine::default(), Output::default());
+        let mut log = RaftLog::bootstrap(voters[0], &voters, 0).on_disk();
+        log.step(append(1, 1, entry(2, 2)), &mut machine, &mut out).expect("valid");
+        assert_eq!(log.take_write().entries, [entry(2, 2)]);
+
+        for message in [append(1, 2, entry(3, 2)), append(2, previous_term, entry(index, 3))] {
+            log.step(message, &mut machine, &mut out).expect("valid");
+        }
+        log.written(&mut machine, &mut out);
+        assert_eq!(log.take_write().entries, expected);
+    }
 }
 
 #[test]
