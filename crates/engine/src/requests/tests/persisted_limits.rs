@@ -121,6 +121,9 @@ fn a_lease_that_is_no_longer_used_is_forgotten() {
     granted(&rig.send(one, &acquire(2, 0, 200, "b")), 2);
     // This one may be granted for as long as it waits.
     assert_eq!(rig.send(one, &acquire(3, 100, 240, "a")), []);
+    // A later request with the same lease and no wait doesn't shorten that time.
+    let brief = granted(&rig.send(one, &acquire(7, 0, 240, "c")), 7);
+    assert_eq!(rig.send(one, &release(8, brief, "c")), [released(8)]);
     rig.pass(memory + pause);
     assert_eq!(rig.engine.wanted(), None, "the longest lease is held");
     let replies = rig.send(one, &release(4, token, "a"));
