@@ -2,7 +2,11 @@
 
 use super::*;
 use crate::limits::TOKEN_LIMIT;
+use crate::storage::foreign::ForeignLocks;
+use crate::storage::node_files::NodeFiles;
 use std::fs;
+use ticketing_engine::cluster::disk::{Inheritance, OpenSettings, Sizes, write_new_log};
+use ticketing_engine::peer::version::Version;
 use ticketing_lock_core::{Command, Instant, Owner, SessionId, TableLimits};
 
 /// The ceiling is the last token of [`stopped`].
@@ -231,5 +235,40 @@ fn the_first_format_is_still_read() {
         ("30", "77", "running\nmore"),
     ] {
         assert_eq!(read(lease, ceiling, end).2, RunEnd::Unknown, "{lease} {ceiling} {end}");
+    }
+}
+
+const LOG_SETTINGS: OpenSettings<'static> = OpenSettings {
+    slot: 0,
+    version: Version::NEWEST,
+    table: TableLimits { key_count_max: 1, waiters_per_key_max: 1 },
+    hash_seed: [7; 16],
+    seed: 1,
+    log_id: [7; 32],
+    sizes: Sizes::USUAL,
+    token_floor_min: 0,
+    memory_left: &|| usize::MAX,
+};
+
+fn leave_log(names: &Names, lease_time_left: Duration, token_floor: u64) {
+    let files = NodeFiles::open(names.clone()).expect("a directory of our own");
+    let table = LockTable::new([7; 16], LOG_SETTINGS.table);
+    let clients = Clients::default();
+    let inheritance = Inheritance { table, clients, token_floor, lease_time_left };
+    write_new_log(files, &LOG_SETTINGS, inheritance, NOW).expect("written");
+}
+
+#[test]
+fn of_several_clusters_the_longest_lease_and_the_newest_token_count() {
+    // Swap the roles, because either cluster can come first in the directory.
+    for fingerprints in [[1, 2], [2, 1]] {
+        let root = tempfile::tempdir().expect("a directory");
+        let [busy, drained] = fingerprints.map(|byte| Names::new(root.path(), &[byte; 32]));
+        leave_log(&busy, lease_time(200), 1 << 50);
+        leave_log(&drained, Duration::ZERO, 1 << 51);
+
+        let found = ForeignLocks::of_clusters(root.path()).expect("two clusters");
+        assert_eq!((found.time_left, found.token), (lease_time(200), 1 << 51));
+        assert_eq!(found.file, busy.marker());
     }
 }
