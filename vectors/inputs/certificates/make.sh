@@ -142,7 +142,8 @@ done
 authority_with length-0 open-root basicConstraints=critical,CA:TRUE,pathlen:0 "${AUTHORITY[1]}"
 authority_with below-length-0 length-0 "${AUTHORITY[@]}"
 
-root_with unsigning-root keyUsage=critical,digitalSignature
+# The usages on both sides of keyCertSign are set, in case a client reads the wrong bit.
+root_with unsigning-root keyUsage=critical,digitalSignature,nonRepudiation,keyEncipherment,dataEncipherment,keyAgreement,cRLSign
 authority_with unsigning open-root "${AUTHORITY[0]}" keyUsage=critical,digitalSignature
 authority_with clients-authority open-root "${AUTHORITY[@]}" extendedKeyUsage=clientAuth
 authority_with servers-authority open-root "${AUTHORITY[@]}" extendedKeyUsage=serverAuth
