@@ -175,16 +175,32 @@ struct Load {
     /// What a successor would read if the server crashed now: one of these.
     disk: Persisted,
     writing: Option<Persisted>,
+    /// The longest lease of the previous server, which may run until `active_from`.
+    old_lease: u8,
+    active_from: Instant,
 }
 
 impl Load {
     fn new(seed: u64) -> Self {
-        let disk =
-            Persisted { lease_seconds_max: 0, token_ceiling: TOKEN_FLOOR + TOKEN_BLOCK_SIZE };
-        let mut rig = limited(disk.lease_seconds_max, disk.token_ceiling);
+        let old_lease = if seed.is_multiple_of(2) { 0 } else { 100 };
+        let active_from = Rig::new().now.after(lease_time(old_lease));
+        let token_ceiling = TOKEN_FLOOR + TOKEN_BLOCK_SIZE;
+        let disk = Persisted { lease_seconds_max: old_lease, token_ceiling };
+        let mut rig = Rig::with(&EngineSettings { persisted: disk, active_from, ..settings() });
+
         let sessions = (0..3).map(|_| (rig.open(), false)).collect();
         let (leases, grants) = (vec![0], Vec::new());
-        Self { rig, random: seed, sessions, leases, grants, disk, writing: None }
+        Self {
+            rig,
+            random: seed,
+            sessions,
+            leases,
+            grants,
+            disk,
+            writing: None,
+            old_lease,
+            active_from,
+        }
     }
 
     /// A number below `end`.
@@ -245,6 +261,9 @@ impl Load {
 
     fn check(&self) {
         for disk in [Some(self.disk), self.writing].into_iter().flatten() {
+            let is_waiting = self.rig.now < self.active_from;
+            assert!(!is_waiting || self.old_lease <= disk.lease_seconds_max, "old lease: {disk:?}");
+
             for (request, token, granted_at) in &self.grants {
                 let lease = self.leases[*request];
                 let is_running = self.rig.now < granted_at.after(lease_time(lease));

@@ -135,6 +135,22 @@ fn requests_are_served_from_active_from_on() {
     granted(&rig.send(one, &acquire(1, 0, 30, "k")), 1);
 }
 
+/// Otherwise a crash during the wait would let the next server grant at once.
+#[test]
+fn the_predecessors_lease_stays_recorded_until_active_from() {
+    let persisted = Persisted { lease_seconds_max: 200, token_ceiling: u64::MAX - 1 };
+    let active_from = Instant::from_nanos(5 * SECOND).after_seconds(200);
+    let mut rig = Rig::with(&EngineSettings { persisted, active_from, ..settings() });
+
+    for second in 1..200 {
+        rig.pass(SECOND);
+        assert_eq!(rig.engine.wanted(), None, "after {second} s");
+    }
+
+    rig.pass(SECOND);
+    assert_eq!(rig.engine.wanted().map(|lower| lower.lease_seconds_max), Some(0));
+}
+
 #[test]
 fn replies_do_not_depend_on_how_requests_are_split() {
     let mut stream = Vec::new();
