@@ -105,9 +105,10 @@ with_pip() {
   follow clients/python "$1" pip
   program clients/python example.py
   locks python example.py
+  # The job's minimum hold would outlast this form and skip the next one's job, so each gets its own server.
   for adapter in lock.py job.py; do
     program clients/python/adapters $adapter
-    locks python $adapter
+    locks "$packages/ticketing-server" dev -- python $adapter
   done
 }
 try_pip() { both_forms with_pip; }
